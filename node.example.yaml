@@ -297,7 +297,8 @@ storage: ""
 recording:
   # Time for which finished recordings are stored; 0s = forever.
   keep: 0s
-  # Time for which the captured data is stored after its file was composed; 0s = as long as the file.
+  # Time for which the captured data is stored after its file was composed, and the whole recording after its upload to a bucket that
+  # the request names; 0s = as long as the file.
   keep_capture: 24h
   # Disk space for recordings on this node, megabytes; above it, the node gives up its copies of the oldest ones. 0 = no limit.
   # With a bucket, recordings leave the disk after keep_capture.
@@ -415,7 +416,7 @@ upload:
 report:
   # Time for which the report of an ended room is stored, with its participants and their times; 0s = forever.
   keep: 2160h
-  # Time for which the public chat, notes and polls of meetings that keep them are stored, at most report.keep; 0s = as long as the report.
+  # Time for which the public chat, notes, whiteboard and polls of meetings that keep them are stored, at most report.keep; 0s = as long as the report.
   keep_content: 0s
 
 audit:
@@ -466,12 +467,11 @@ admin:
 # Meetings at /meet without a token from an application. These settings also have variables such as
 # STARLING_MEETINGS_ACCESS.
 meetings:
-  # off: everybody needs a token. open: everybody joins any meeting, and the first participant of a meeting is its host.
-  # link: guests need a link, and users log in. login: everybody logs in.
+  # off: everybody needs a token. open: everybody joins meetings by their names. link: guests need a link, and users log in.
+  # login: everybody logs in.
   access: off
-  # Whether a meeting with an owner belongs to the owner and the co-owners, so that other users are guests there.
-  # `starling setup` writes true for a new cluster.
-  private: false
+  # Whether only the owner and the co-owners of a meeting are its hosts by their login.
+  private: true
   # Users who may log in with a password. `starling password-hash` prints the hash.
   users: []
     # - name: ada

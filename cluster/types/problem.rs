@@ -32,6 +32,8 @@ pub enum Problem {
     NotRegistered,
     /// The configured capacity is too small for a single room.
     NoCapacity,
+    /// Requests arrive through a proxy that is not in `trusted_proxies`.
+    UnlistedProxy,
     /// A problem that only a later version has.
     #[serde(other)]
     Unknown,
@@ -39,7 +41,7 @@ pub enum Problem {
 
 impl Problem {
     /// The problems that this version detects.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::NoSeed,
         Self::NoGossip,
         Self::AddressLost,
@@ -53,6 +55,7 @@ impl Problem {
         Self::CertificateExpires,
         Self::NotRegistered,
         Self::NoCapacity,
+        Self::UnlistedProxy,
     ];
 
     /// Name in gossip, metrics and the admin API.
@@ -72,6 +75,7 @@ impl Problem {
             Self::CertificateExpires => "certificate_expires",
             Self::NotRegistered => "not_registered",
             Self::NoCapacity => "no_capacity",
+            Self::UnlistedProxy => "unlisted_proxy",
             Self::Unknown => "unknown",
         }
     }

@@ -52,7 +52,7 @@ pub struct OpenId {
     /// Scopes that the login requests.
     #[serde(deserialize_with = "list")]
     pub scopes: Vec<String>,
-    /// Domains of the users' email addresses; empty = all users of the provider.
+    /// Domains of the users' email addresses; `*` = every account at the provider, empty = `groups` decides.
     #[serde(deserialize_with = "list")]
     pub domains: Vec<String>,
     /// Whether `domains` also accepts addresses that the provider has not verified, and personal accounts at Google and Microsoft.
@@ -169,8 +169,8 @@ impl Meetings {
         ];
 
         let issuer_problems = issuer_problems.into_iter().filter(|(is_so, _)| *is_so);
-        let wrong_domains =
-            domains.iter().filter(|domain| domain.starts_with('.') || domain.contains(['@', '*', '/', ' ']));
+        let named = domains.iter().filter(|domain| *domain != starling_openid::EVERY_DOMAIN);
+        let wrong_domains = named.filter(|domain| domain.starts_with('.') || domain.contains(['@', '*', '/', ' ']));
         let domain_problems = wrong_domains.map(|domain| {
             let text = format!("{domain:?} matches no address; write example.org, and list each subdomain");
             ("meetings.openid.domains", text)

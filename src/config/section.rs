@@ -449,7 +449,7 @@ pub struct Upload {
     pub max_room_mb: u32,
     /// Accepted file name extensions such as `pdf`; empty = all.
     pub types: Vec<String>,
-    /// Time for which files are stored, and at least until their room closes; 0 = forever.
+    /// Time for which files are stored, and at least as long as their room or its kept chat; 0 = forever.
     #[serde(with = "duration")]
     pub keep: Duration,
 }
@@ -467,7 +467,8 @@ pub struct Report {
     /// Time for which a report is stored, with the names of the participants and their times; 0 = forever.
     #[serde(with = "duration")]
     pub keep: Duration,
-    /// Time for which the chat, notes and polls of meetings that keep them are stored; 0 = as long as the report.
+    /// Time for which the chat, notes, whiteboard and polls of meetings that keep them are stored; 0 = as long as the report. The chat of
+    /// an application's recording stays as long as that recording.
     #[serde(with = "duration")]
     pub keep_content: Duration,
 }
@@ -492,7 +493,8 @@ pub struct Recording {
     /// Time for which finished recordings are stored; 0 = forever.
     #[serde(with = "duration")]
     pub keep: Duration,
-    /// Time for which the captured data is stored after its file was composed; 0 = as long as the file.
+    /// Time for which the captured data is stored after its file was composed, and the whole recording after its upload to a bucket that
+    /// the request names; 0 = as long as the file.
     #[serde(with = "duration")]
     pub keep_capture: Duration,
     /// Disk space for recordings on this node, megabytes; above it, the oldest finished ones are deleted. 0 = no limit.

@@ -2,6 +2,7 @@
 
 use super::address_watch::AddressWatch;
 use super::lasting::Lasting;
+use super::unlisted_proxy::UnlistedProxy;
 use crate::has_program;
 use rustix::fs::{Access, access};
 use starling_certificates::{Certificates, Validity};
@@ -43,6 +44,7 @@ pub(crate) struct Parts {
     pub(crate) has_domain: bool,
     pub(crate) lacks_capacity: bool,
     pub(crate) telephone: Arc<Telephone>,
+    pub(crate) unlisted_proxy: Arc<UnlistedProxy>,
 }
 
 /// A problem in words for operators.
@@ -65,6 +67,7 @@ pub(crate) fn describe(problem: Problem) -> &'static str {
         Problem::CertificateExpires => "its certificate expires soon or has expired, and was not renewed",
         Problem::NotRegistered => "it cannot register with a telephone provider",
         Problem::NoCapacity => "its capacity is too small for a single room; its log has the minimum",
+        Problem::UnlistedProxy => "its proxy is not in trusted_proxies; its log has the address",
         Problem::Unknown => "its log has the reason",
     }
 }
@@ -99,7 +102,7 @@ impl Parts {
         }
     }
 
-    fn found(&self) -> [Option<Problem>; 6] {
+    fn found(&self) -> [Option<Problem>; 7] {
         let view = Arc::clone(&self.cluster.view().borrow());
         let metadata = view.alive(&view.me).and_then(|me| me.metadata.as_ref());
         let stores = self.data_dir.is_some() || self.storage.shared().is_some();
@@ -117,6 +120,7 @@ impl Parts {
             of_certificate,
             self.lacks_capacity.then_some(Problem::NoCapacity),
             self.telephone.has_failed_registration().then_some(Problem::NotRegistered),
+            self.unlisted_proxy.is_present(clock::now()).then_some(Problem::UnlistedProxy),
         ]
     }
 

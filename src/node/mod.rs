@@ -157,6 +157,9 @@ impl Node {
         let rooms =
             Rooms::start_with_tables(rooms_config, media.plane.clone(), media.events, connection, start_tables).await?;
         state.read_logins().await;
+        if cluster.isolation_at_start().is_some() {
+            state.note_lone_start();
+        }
         rooms.settings.send_replace(fingerprints(&config));
 
         let context = Arc::clone(rooms.context());
@@ -195,7 +198,7 @@ impl Node {
         tasks.push(tokio::spawn(data.keep_recorded(Arc::clone(rooms.objects()))));
 
         let address = AddressWatch::new(cluster.clone());
-        tasks.push(watch_problems(&config, &cluster, &address, &rooms, &certificate, &telephone));
+        tasks.push(watch_problems(&config, &state, &cluster, &address, &rooms, &certificate, &telephone));
         tasks.extend(certificate.renew(Arc::new(cluster.clone())));
         tracing::info!(node = %metadata.member, version = env!("CARGO_PKG_VERSION"), commit = crate::COMMIT, http = ?http_servers.http_addresses, https = ?http_servers.https_addresses, cluster = ?cluster.address(), "node started");
 
@@ -285,6 +288,7 @@ impl Node {
         self.rooms.settings.send_replace(fingerprints(running));
         self.state.keys.set(running.keys.clone());
         self.state.admin.config.set(running.admin.clone());
+        self.state.set_meeting_users(&running.meetings.users);
         self.state.limits.set(running.limit.clone());
         self.state.admin.scaling.set_policy(running.scaling.policy());
 

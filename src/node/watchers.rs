@@ -49,6 +49,7 @@ pub(super) fn start_tasks(
 
 pub(super) fn watch_problems(
     config: &Config,
+    state: &HttpState,
     cluster: &Cluster,
     address: &AddressWatch,
     rooms: &Rooms,
@@ -64,6 +65,7 @@ pub(super) fn watch_problems(
         has_domain: certificate.issuer.is_some(),
         lacks_capacity: capacity_problem(config).is_some(),
         telephone: Arc::clone(telephone),
+        unlisted_proxy: Arc::clone(&state.unlisted_proxy),
     };
     tokio::spawn(parts.watch())
 }

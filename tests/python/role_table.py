@@ -139,6 +139,7 @@ START_PAGE = [
     Row("DELETE /meet/meetings/{room}", OWNER, path="/meet/meetings/{spare_meeting}", succeeds=True),
     Row("GET /meet/meetings/{room}/attendance", OWNER, path="/meet/meetings/{meeting}/attendance", succeeds=True),
     Row("GET /meet/meetings/{room}/calendar.ics", OWNER, path="/meet/meetings/{meeting}/calendar.ics", succeeds=True),
+    *rows(USERS, "GET /meet/past/{room}/{id}/files/{file}"),
     Row("GET /meet/past/{room}/{id}", OWNER, path="/meet/past/{past_meeting}", succeeds=True),
     Row("POST /meet/past/{room}/{id}/link", OWNER, path="/meet/past/{past_meeting}/link", succeeds=True),
     Row("DELETE /meet/past/{room}/{id}/link", OWNER, path="/meet/past/{past_meeting}/link", succeeds=True),

@@ -1,10 +1,12 @@
 //! One object in the catalog. Each field merges by itself, so that any node can change it.
 
 use crate::keys::{Kind, id_of, parent, room_tag};
+use crate::sparse::Sparse;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use starling_actor_types::report::Attendance;
 use starling_protocol::{ParticipantIdentity, RoomName};
+use std::collections::BTreeSet;
 
 /// The bucket's name among the holders of an object. No node has an empty id.
 pub(crate) const BUCKET: &str = "";
@@ -46,6 +48,12 @@ pub struct Entry {
     /// How often a backup has brought the object back.
     #[serde(skip_serializing_if = "is_default")]
     pub generation: u32,
+    /// Ids of the chat files that a room's shared content refers to. They stay for as long as the content.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) files: Sparse<BTreeSet<String>>,
+    /// Time for which a recording stays after its delivery to an application's own bucket, milliseconds; 0 for any other object.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) delivered_keep_ms: Sparse<i64>,
 }
 
 /// Facts about an object. Of two descriptions, the greater one counts.
@@ -336,6 +344,8 @@ impl Entry {
         self.content = self.content.max(other.content);
         self.transcript = self.transcript.max(other.transcript);
         self.is_settled |= other.is_settled;
+        self.files.0.extend(other.files.0);
+        self.delivered_keep_ms.0 = self.delivered_keep_ms.0.max(other.delivered_keep_ms.0);
 
         for (people, others) in [(&mut self.people, other.people), (&mut self.erased, other.erased)] {
             people.extend(others);

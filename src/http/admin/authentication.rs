@@ -49,7 +49,7 @@ impl Administrator {
     /// Begins a login that can be ended, unless the administrator has one.
     pub(super) async fn begin_login(&mut self, state: &HttpState) -> Result<(), Refusal> {
         if self.stamp.is_none() {
-            self.stamp = Some(state.logins().await?.begin(&admin_account(&self.name)));
+            self.stamp = Some(state.logins().await?.begin(&admin_account(&self.name)).ok_or(Refusal::Login)?);
         }
         Ok(())
     }

@@ -109,6 +109,7 @@ fn api() -> OpenApiRouter<Arc<HttpState>> {
         .routes(routes!(meetings::meetings))
         .routes(routes!(meetings::delete_meeting))
         .routes(routes!(offboarding::offboard))
+        .routes(routes!(offboarding::readmit))
         .routes(routes!(changes::record))
         .routes(routes!(stream::stream))
         .routes(routes!(stream::link))

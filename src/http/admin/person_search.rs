@@ -273,11 +273,12 @@ impl<'a> PersonData<'a> {
     async fn search_reports(&mut self, objects: &Objects) -> Result<(), Unavailable> {
         let hashes = self.hashes();
         let has_person = |entry: &Entry| hashes.iter().any(|hash| entry.has(*hash));
-        let may_have =
-            |entry: &Entry| entry.kind() == Kind::Report && (has_person(entry) || is_meeting_room(&entry.about.room));
+        // A kept chat can outlast its report.
+        let names_people = |entry: &Entry| entry.kind() == Kind::Report || entry.is_shared_content();
+        let may_have = |entry: &Entry| names_people(entry) && (has_person(entry) || is_meeting_room(&entry.about.room));
         let candidates = objects.select(|entry| may_have(entry).then(|| entry.clone())).await;
 
-        let read = |entry: Entry| async move { (objects.report(&entry.id).await, entry) };
+        let read = |entry: Entry| async move { (objects.people_in(&entry).await, entry) };
         let mut reports = stream::iter(candidates).map(read).buffered(PARALLEL_READS);
         while let Some((report, entry)) = reports.next().await {
             match report {
@@ -328,7 +329,7 @@ impl<'a> PersonData<'a> {
 
         for entry in &self.objects {
             if objects.catalog().parts_of(&entry.id).any(Entry::is_shared_content) {
-                kept.push(format!("notes and polls of {}: they name no authors", entry.id));
+                kept.push(format!("whiteboard, notes and polls of {}: they name no authors", entry.id));
             }
         }
 

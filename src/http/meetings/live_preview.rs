@@ -1,6 +1,6 @@
 //! Whether a room is recorded or streamed, for people who are about to enter it.
 
-use super::join::entitlement;
+use super::join::{entitlement, entitlement_by_jwt};
 use super::refusal::MeetingRefusal;
 use super::settings::ask_room;
 use crate::http::clock;
@@ -13,7 +13,6 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::Deserialize;
-use starling_integrations::jitsi;
 use starling_meeting::method::LiveMethod;
 use starling_meeting::room_replies::LivePreview;
 use starling_protocol::RoomName;
@@ -42,7 +41,7 @@ pub(super) async fn before_join(
 
     state.limits.get().check_room_name(&room).map_err(Refusal::from)?;
     if let Some(jwt) = jwt {
-        jitsi::verify(&jwt, &room, &state.integrations.jitsi, clock::now_s()).map_err(MeetingRefusal::Jwt)?;
+        entitlement_by_jwt(&state, &room, &jwt, clock::now_s()).await?;
     } else if !state.is_open_to_all() {
         entitlement(&state, &headers, &room, link.as_deref(), clock::now_s()).await?;
     }

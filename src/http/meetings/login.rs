@@ -96,7 +96,7 @@ pub(crate) async fn await_ended_logins(
 
 /// The user who has logged in, if the cookie is valid and its login has not ended.
 pub(super) fn user(state: &HttpState, headers: &HeaderMap, now: i64) -> Option<MeetingUser> {
-    if state.meetings.config.has_demo_user() && headers.contains_key(DEMO_HEADER) {
+    if state.meetings.has_demo_user() && headers.contains_key(DEMO_HEADER) {
         return Some(MeetingUser { id: "demo".into(), name: "demo".into(), by_password: true, aliases: Vec::new() });
     }
     let login = read_cookie(state, headers, now)?;
@@ -109,7 +109,8 @@ fn read_cookie(state: &HttpState, headers: &HeaderMap, now: i64) -> Option<Cooki
     let by_password = claims.metadata == PASSWORD;
     let is_valid = match claims.metadata.as_str() {
         PASSWORD => {
-            password_hash(state, &claims.sub).map(PasswordFingerprint::of) == Some(PasswordFingerprint::read(&claims))
+            password_hash(state, &claims.sub).as_ref().map(PasswordFingerprint::of)
+                == Some(PasswordFingerprint::read(&claims))
         }
         OPENID => claims.attributes.get(RULES_ATTRIBUTE) == Some(&admission_rules(state)),
         _ => false,
@@ -132,9 +133,9 @@ fn admission_rules(state: &HttpState) -> String {
     derive(&rules.to_string(), "starling admission rules").reveal().chars().take(RULES_DIGITS).collect()
 }
 
-fn password_hash<'a>(state: &'a HttpState, name: &str) -> Option<&'a Secret> {
-    let user = state.meetings.config.users.iter().find(|user| user.name == name)?;
-    Some(&user.password_hash)
+fn password_hash(state: &HttpState, name: &str) -> Option<Secret> {
+    let users = state.meetings.users.get();
+    users.iter().find(|user| user.name == name).map(|user| user.password_hash.clone())
 }
 
 /// The account of the login for which a host has got this token.
@@ -201,8 +202,12 @@ async fn end_login(state: &HttpState, remote: SocketAddr, headers: &HeaderMap) -
 }
 
 async fn verify(state: &HttpState, remote: SocketAddr, login: Login) -> Result<MeetingUser, Refusal> {
+    state.logins().await?;
+    state.require_confirmed().await?;
+    let is_offboarded = state.is_offboarded(Alias::of(&format!("{PASSWORD}:{}", login.user)));
     let hash = password_hash(state, &login.user);
-    if let Err(refusal) = state.meeting_passwords.verify(remote.ip(), &login.user, login.password, hash).await {
+    let accepted = if is_offboarded { None } else { hash.as_ref() };
+    if let Err(refusal) = state.meeting_passwords.verify(remote.ip(), &login.user, login.password, accepted).await {
         if matches!(refusal, Refusal::Login) {
             count_login("refused");
             tracing::warn!(%remote, "login to the meeting page refused");
@@ -226,7 +231,7 @@ pub(super) async fn set_cookie(
     user: &MeetingUser,
     response: &mut Response,
 ) -> Result<(), Refusal> {
-    let stamp = state.logins().await?.begin(&user.as_owner());
+    let stamp = state.logins().await?.begin(&user.as_owner()).ok_or(Refusal::Login)?;
     let age = i64::from(state.meetings.config.session);
     let mut claims = Claims {
         sub: user.id.as_str().into(),
@@ -244,7 +249,7 @@ pub(super) async fn set_cookie(
     if user.by_password
         && let Some(hash) = password_hash(state, &user.id)
     {
-        PasswordFingerprint::of(hash).write(&mut claims);
+        PasswordFingerprint::of(&hash).write(&mut claims);
     }
 
     let keys = derive_all(&state.keys.get(), LOGINS);

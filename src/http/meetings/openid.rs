@@ -84,6 +84,16 @@ pub(super) async fn complete(
 
     let identified = provider.identify(&login, &query, &redirect_uri(&state, &headers), now).await;
     let result = identified.map(|User { id, name, aliases }| MeetingUser { id, name, by_password: false, aliases });
+    state.logins().await?;
+    if let Ok(user) = &result
+        && state.is_offboarded(starling_access::Alias::of(&user.as_owner()))
+    {
+        audit(&state, user.as_owner(), AuditAction::LoginRefused, remote);
+        let mut response = back_to_page(&login.to, "refused");
+        COOKIE.set(&state.path_prefix, &headers, REFUSED, LOGIN_SECONDS, &mut response);
+        return Ok(response);
+    }
+
     let mut response = match &result {
         Ok(user) => {
             let mut response = Redirect::to(&login.to).into_response();
@@ -111,6 +121,10 @@ pub(super) async fn complete(
 fn failed(to: &str, error: &LoginError) -> Response {
     let result = if matches!(error, LoginError::Denied { .. }) { "refused" } else { "failed" };
     tracing::warn!(error = %error.with_causes(), "login at the OpenID Connect provider failed");
+    back_to_page(to, result)
+}
+
+fn back_to_page(to: &str, result: &'static str) -> Response {
     count_login(result);
     let separator = if to.contains('?') { '&' } else { '?' };
     Redirect::to(&format!("{to}{separator}login={result}")).into_response()

@@ -5,9 +5,11 @@ use super::login::user;
 use super::refusal::RefusalCode;
 use super::retention::Kept;
 use crate::config::MeetingAccess;
+use crate::http::exposed::Exposed;
 use crate::http::response::json;
 use crate::http::state::HttpState;
 use crate::http::{access, clock};
+use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::Response;
@@ -60,7 +62,12 @@ struct Brand {
 
 /// Access mode, ways to log in, name of the user who has logged in, and the reason why the user cannot join with the link
 /// `?room=R&link=L`, or without one; otherwise the title of the meeting, and whether the user would be a viewer of a webinar.
-pub(super) async fn session(State(state): State<Arc<HttpState>>, uri: Uri, headers: HeaderMap) -> Response {
+pub(super) async fn session(
+    State(state): State<Arc<HttpState>>,
+    exposed: Option<Extension<Exposed>>,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Response {
     let config = &state.meetings.config;
     let now = clock::now_s();
     let query = access::query(&uri);
@@ -93,7 +100,8 @@ pub(super) async fn session(State(state): State<Arc<HttpState>>, uri: Uri, heade
 
     let answer = Entrance {
         access: config.access,
-        passwords: is_on && !state.meetings.users.get().is_empty(),
+        // The page's form would send the password unencrypted.
+        passwords: is_on && !state.meetings.users.get().is_empty() && (exposed.is_none() || access::is_https(&headers)),
         openid: is_on && state.meetings.provider.is_some(),
         user: user(&state, &headers, now).map(|user| user.name),
         problem,

@@ -48,7 +48,7 @@ impl MeetingState {
         Self {
             logo: logo.ok().flatten(),
             languages: Languages::read(&config.meetings.languages).0,
-            offers_check: config.meetings.connection_check || config.development,
+            offers_check: config.meetings.connection_check || config.is_open_to_all(),
             retention: Retention::new(config),
             streams: RunningStreams::default(),
             stored: OnceLock::new(),

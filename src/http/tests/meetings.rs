@@ -116,38 +116,6 @@ async fn typing_the_name_of_a_breakout_room_does_not_open_it() {
 }
 
 #[tokio::test]
-async fn google_login_without_the_check_of_hd_must_be_repeated() {
-    let keys =
-        starling_access::derived_keys::derive_all(&KeyRing::single("devkey", "secret"), "starling meeting login");
-    let cookie = |metadata: &str| {
-        let exp = clock::now_s() + 60;
-        let claims = Claims { sub: "1".into(), metadata: metadata.into(), exp, ..Claims::default() };
-        let (key, secret) = keys.first().expect("a key");
-        let token = starling_protocol::token::sign(&claims, key, secret).expect("a token");
-        format!("Cookie: starling_meetings={token}\r\n")
-    };
-
-    let cases = [
-        ("https://accounts.google.com", vec!["example.org".into()], "link_required"),
-        ("https://accounts.google.com", Vec::new(), "host"),
-        ("https://login.example.org", vec!["example.org".into()], "host"),
-    ];
-
-    for (issuer, domains, released) in cases {
-        let server = server(|config| {
-            config.meetings.access = MeetingAccess::Link;
-            let openid = &mut config.meetings.openid;
-            openid.issuer = issuer.into();
-            openid.client_id = "starling".into();
-            openid.domains = domains;
-        })
-        .await;
-        assert_eq!(join(&server, &cookie("openid"), "busy", None).await, "host", "{issuer}");
-        assert_eq!(join(&server, &cookie(""), "busy", None).await, released, "{issuer}");
-    }
-}
-
-#[tokio::test]
 async fn withdrawn_and_foreign_links_have_their_own_codes() {
     let server = meetings(MeetingAccess::Link).await;
     let first = link(&server, "a b/ü", "guest").await;

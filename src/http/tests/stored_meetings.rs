@@ -103,9 +103,6 @@ async fn owner_is_host_and_an_early_guest_is_not() {
 
         let typed = json!("team");
         assert_eq!(join(&server, &ada, json!({ "room": typed, "title": "Team" })).await.0["title"], "Team");
-        assert_eq!(role(&other, &typed).await, "host", "the meeting does not restrict guests");
-
-        send(&server, "PATCH", "/meet/meetings/team", &ada, json!({ "entry": "waiting" })).await;
         assert_eq!([role(&other, &typed).await, role(&ada, &typed).await], ["guest", "host"]);
     }
 }

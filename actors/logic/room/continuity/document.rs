@@ -17,7 +17,7 @@ use starling_meeting::Record;
 use starling_protocol::id::NodeId;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::Claims;
-use starling_protocol::{ParticipantIdentity, RoomName};
+use starling_protocol::{ParticipantIdentity, Realm, RoomName};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
@@ -67,6 +67,9 @@ pub struct RoomRecord {
     /// Whether the webhook `room_started` still waits for the request that configures the room.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub start_is_unreported: bool,
+    /// The side that has opened the room.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub realm: Option<Realm>,
     pub sif_trailer: Blob,
     /// Recordings of the room: `lk::EgressInfo` by `EG_…`.
     pub recordings: BTreeMap<String, Blob>,

@@ -37,7 +37,7 @@ pub(super) async fn delete_session(
     purge(&state, &subject).await?;
     let stored = state.stored_meetings().await?;
     if meeting.share(&id).is_some() {
-        stored.set_share(&room, &id, None).await?;
+        stored.unshare(&room, &id).await;
     }
     tracing::info!(room = room.as_str(), sid = id, "past meeting deleted");
     Ok(json(StatusCode::OK, &json!({ "done": "deleted" })))

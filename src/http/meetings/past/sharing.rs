@@ -36,9 +36,9 @@ pub(super) async fn share(
     let ShareRequest { complete } = read_json(&headers, &body)?;
     Archive::open(&state).await?.session(&meeting, &id)?;
 
-    let share = Share { key: meeting.share(&id).map_or_else(rand::random, |share| share.key), is_complete: complete };
     let stored = state.stored_meetings().await?;
-    stored.set_share(&room, &id, Some(share)).await?;
+    let new = Share { key: rand::random(), is_complete: complete, author: None };
+    let share = stored.share(&room, &id, &user, new).await?;
     stored.store().await.map_err(Refusal::from)?;
     tracing::info!(room = room.as_str(), sid = id, "past meeting shared");
     audit.record(AuditAction::LinkCreated, &room, &id);
@@ -56,7 +56,7 @@ pub(super) async fn unshare(
     let meeting = own_meeting(&state, &user, &room, OwnerAction::Manage).await?;
     let session = Archive::open(&state).await?.session(&meeting, &id)?;
     let stored = state.stored_meetings().await?;
-    stored.set_share(&room, &id, None).await?;
+    stored.unshare(&room, &id).await;
     recording_access::unshare(&state, session.recording_ids()).await?;
     stored.store().await.map_err(Refusal::from)?;
     audit.record(AuditAction::LinkWithdrawn, &room, &id);
@@ -89,6 +89,7 @@ pub(super) async fn share_of_link(
     id: &str,
     link: &str,
 ) -> Result<(StoredMeeting, Share), Refusal> {
+    state.require_confirmed().await?;
     let meeting = state.stored_meetings().await?.get(room);
     let share = meeting.as_ref().and_then(|it| it.share(id)).filter(|share| is_link(state, link, &subject(id, *share)));
     meeting.zip(share).ok_or(Refusal::Unknown("past meeting"))
