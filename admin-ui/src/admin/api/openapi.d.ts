@@ -934,10 +934,27 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Ends the logins of a user on all nodes, gives the user's meetings to another one, and removes the user from running meetings and as a
-         *     co-owner.
+         * Ends the logins of a user on all nodes and refuses new ones, gives the user's meetings to another one, and removes the user from
+         *     running meetings and as a co-owner.
          */
         post: operations["offboard"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/admin/api/v1/users/{user}/readmit": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Lets an offboarded user log in again. The user's meetings stay with their new owner. */
+        post: operations["readmit"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1891,6 +1908,11 @@ export interface components {
          * @enum {string}
          */
         Rank: "monitor" | "viewer" | "operator";
+        /** @description The result of a readmission. */
+        Readmission: {
+            /** @description The account that can log in again. */
+            account: string;
+        };
         /** @description Loads of the nodes, and the moves that even them out. */
         RebalanceBody: {
             /**
@@ -3116,7 +3138,7 @@ export interface operations {
             query?: never;
             header?: never;
             path: {
-                /** @description An identity, a login's name or an application's user id; or one account, such as `password:ada` */
+                /** @description An identity, a login's name or an application's user id. If it fits several people, the response has status 409 and lists their full names, such as `password:ada` */
                 identity: string;
             };
             cookie?: never;
@@ -4129,6 +4151,35 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Offboarding"];
+                };
+            };
+            /** @description Refused, with a reason as text: 400 invalid request, 401 no valid login, 403 not allowed, 404 not found, 409 not possible now, 415 not JSON, 429 too many attempts, 503 starting, stopping or no capacity, 504 another node did not answer */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+        };
+    };
+    readmit: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description A name in meetings.users or admin.users, password:NAME, or openid:ID */
+                user: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Readmission"];
                 };
             };
             /** @description Refused, with a reason as text: 400 invalid request, 401 no valid login, 403 not allowed, 404 not found, 409 not possible now, 415 not JSON, 429 too many attempts, 503 starting, stopping or no capacity, 504 another node did not answer */
