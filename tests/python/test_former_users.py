@@ -14,6 +14,7 @@ from test_meetings import LINKS, join, new_link, user_of
 from test_objects import run
 from test_owners import Colleague, close, with_staff
 from test_passwords import hash_of
+from test_persons import room_service
 from test_realms import link_of
 
 from cluster import Cluster, command, get, post, until
@@ -59,7 +60,15 @@ def test_reload_takes_a_removed_user_out(tmp_path):
         host = ada.token(node, "team")
         unused = ada.token(node, "other")
         links = [link_of(node, host, "team", role) for role in ("guest", "host")]
+        ada.ask(node, "PATCH", "meetings/team", co_owners=["bob"])
         with Session(node, host) as session:
+            past = close(node, "team", session)
+        until("the meeting is listed", lambda: ada.past(node))
+        page_by = lambda user: f"/meet/past/team/{past}?link=" + user.ask(node, "POST", f"past/team/{past}/link")["path"].split("/")[-1]  # noqa: E731
+        shared = page_by(ada)
+        assert get(node, shared)[0] == 200
+
+        with Session(node, ada.token(node, "team")) as session:
             write("bob", "cem")
             node.process.send_signal(signal.SIGHUP)
             until("her login has ended", lambda: user_of(node, ada.browser) is None)
@@ -69,6 +78,7 @@ def test_reload_takes_a_removed_user_out(tmp_path):
         assert user_of(node, bob.browser) == "bob"
         assert get(node, "/rtc/validate", unused)[0] == 401
         assert [join(node, link)[0] for link in links] == [200, 410]
+        assert [get(node, page)[0] for page in (shared, page_by(bob), shared)] == [404, 200, 404]
 
 
 @pytest.mark.gate
@@ -103,7 +113,10 @@ def test_links_of_a_co_owner_by_group_end_and_those_of_the_owner_stay(end):
                 run(node, "user", "offboard", "openid:u-1", "--force")
             assert (works(of_eve), works(of_ada)) == ([True, False, False, False], [True] * 4)
             assert get(node, "/rtc/validate", unused)[0] == 401
-            assert post(node, "/meet/links", present, {"room": room, "role": "host"})[0] == 403
+            assert post(node, "/meet/links", present, {"room": room, "role": "host"})[0] in (401, 403)
+            assert room_service(node, "DeleteRoom", present)[0] in (401, 403)
+        with Session(node, present) as returned:
+            assert "starling.host" not in returned.join.participant.attributes
 
 
 @pytest.mark.gate

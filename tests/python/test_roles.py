@@ -204,7 +204,9 @@ class School:
         self.names["free_name"] = f"free-{next(self.turn)}"
         found = []
         for row in filter(names_the_meeting, TABLE) if role == "neighbour" else TABLE:
-            status, text = self.send(row, headers)
+            # The token of a worker must not name a room.
+            is_worker = role == "server" and row.route == "ANY /agent"
+            status, text = self.send(row, bearer(server_token(agent=True)) if is_worker else headers)
             is_refused = status in (401, 403, 429) or (status == 404 and row.succeeds) or any(words in text for words in HIDDEN)
             if "{*call}" in row.route:
                 is_refused = is_refused or "API is off" in text

@@ -71,6 +71,16 @@ impl Caller {
         grants.meeting_page && grants.room_admin && is_older && !self.is_refreshed()
     }
 
+    /// Makes a host whose link has ended a guest. The token of a host who has not entered ends instead.
+    pub fn end_host_role(&mut self) {
+        self.is_revoked |= !self.is_refreshed() && !self.has_entered();
+
+        let grants = &mut self.claims.video;
+        grants.room_admin = false;
+        grants.room_create = false;
+        grants.room_record = false;
+    }
+
     /// Refuses a token for a name under which another realm has opened a room since. Its holder could otherwise prepare that room.
     ///
     /// # Errors

@@ -115,12 +115,17 @@ async fn identify(state: &HttpState, claims: Claims, action: Action) -> Result<C
 
     caller.is_revoked =
         is_revoked(state, &caller.claims)? || is_token_of_former(state, &caller.claims, dates.unused_hosts_ms);
-    caller.unused_hosts_ms = if has_lost_author(state, &caller.claims) { i64::MAX } else { dates.unused_hosts_ms };
+    caller.unused_hosts_ms = dates.unused_hosts_ms;
 
-    let needs_standing = action.needs_standing() || caller.must_have_entered();
+    let has_lost_author = has_lost_author(state, &caller.claims);
+    let needs_standing = action.needs_standing() || caller.must_have_entered() || has_lost_author;
     if caller.has_meeting_role() && needs_standing && !caller.is_revoked {
         caller.standing = standing_of(state, &caller.claims).await?;
         caller.check_realm()?;
+    }
+
+    if has_lost_author {
+        caller.end_host_role();
     }
     Ok(caller)
 }

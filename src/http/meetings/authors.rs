@@ -49,7 +49,13 @@ pub(crate) fn author_behind(state: &HttpState, claims: &Claims) -> Option<Alias>
 
 /// Whether the holder is a host by a link whose author has lost the right to it.
 pub(crate) fn has_lost_author(state: &HttpState, claims: &Claims) -> bool {
+    // A node that has not read its tables yet knows no authors, and must not demote the hosts that reconnect to it.
+    let has_meetings = state.meetings.stored.get().is_some_and(|stored| stored.is_complete());
+
     claims.link_author.is_some()
+        && claims.video.room_admin
+        && !claims.video.cohost
+        && has_meetings
         && author_behind(state, claims)
             .is_some_and(|author| !Authors::of(state, &claims.video.room).entitled.contains(&author))
 }

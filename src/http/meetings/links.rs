@@ -1,6 +1,6 @@
 //! Links to meetings, which hosts, applications and operators create and withdraw.
 
-use super::authors::{author_behind, has_lost_author};
+use super::authors::author_behind;
 use super::link_check::check_link;
 use super::login::login_behind;
 use super::refusal::MeetingRefusal;
@@ -22,9 +22,9 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use starling_access::Action;
 use starling_access::Role;
 use starling_access::link::{Issuer, MeetingLink, VALIDITY_MAX_S};
-use starling_access::{Action, Denial};
 use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_meeting::Lock;
 use starling_meeting::breakouts::main_room;
@@ -91,9 +91,6 @@ pub(super) async fn create(
 ) -> Result<Response, MeetingRefusal> {
     let LinkRequest { room, role, expires_s, title, entry, wait_for_host, locks } = read_json(&headers, &body)?;
     inviter.may(if role == Role::Host { Action::InviteHost } else { Action::Invite }, &room)?;
-    if inviter.claims().is_some_and(|claims| has_lost_author(&state, claims)) {
-        return Err(Refusal::from(Denial::Role("the link by which you are a host has ended")).into());
-    }
 
     let who = inviter.name();
     state.limits.get().check_room_name(&room).map_err(Refusal::from)?;

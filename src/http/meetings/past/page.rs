@@ -2,7 +2,7 @@
 
 use super::bodies::{PastList, PastMeeting, PastPoll, PastPost, PastRecording, PastRow, RoomContent, Summary};
 use super::sessions::{Archive, Session, number_of};
-use super::sharing::{page_path, share_of_link, shared_path};
+use super::sharing::{page_path, share_of_link, shared_path, valid_share};
 use crate::http::access::query;
 use crate::http::egress_facts::{RecordingState, duration_s, started_ns, status};
 use crate::http::files::{self, SentFile};
@@ -94,7 +94,7 @@ pub(super) async fn list(
         path: page_path(meeting, &session.id),
         recordings: session.recordings().count(),
         participants: session.object(&session.id).map(|report| report.about.participants),
-        shared: meeting.share(&session.id).is_some(),
+        shared: valid_share(&state, meeting, &session.id).is_some(),
     }));
     Ok(json(StatusCode::OK, &json!(PastList { past, next })))
 }
@@ -135,7 +135,9 @@ pub(super) async fn read(
         PastMeeting { summary, recordings, rooms, people, people_expire_at, running, is_owner: None, link: None };
     if share.is_none() {
         body.is_owner = Some(may_delete);
-        body.link = Some(meeting.share(&id).map(|share| shared_path(&state, &meeting, &id, share)).transpose()?);
+        body.link = Some(
+            valid_share(&state, &meeting, &id).map(|share| shared_path(&state, &meeting, &id, share)).transpose()?,
+        );
     }
     Ok(json(StatusCode::OK, &json!(body)))
 }

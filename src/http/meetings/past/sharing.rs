@@ -4,6 +4,7 @@ use super::bodies::{ShareRequest, SharedLink};
 use super::sessions::Archive;
 use crate::audit::AuditAction;
 use crate::http::json_body::read_json;
+use crate::http::meetings::authors::Authors;
 use crate::http::meetings::ownership::{LoggedIn, own_meeting};
 use crate::http::meetings::refusal::MeetingRefusal;
 use crate::http::meetings::settings::require_upgraded;
@@ -18,7 +19,7 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde_json::json;
-use starling_access::OwnerAction;
+use starling_access::{Alias, OwnerAction};
 use starling_protocol::RoomName;
 use starling_stored_meetings::{Share, StoredMeeting};
 use std::sync::Arc;
@@ -37,6 +38,10 @@ pub(super) async fn share(
     Archive::open(&state).await?.session(&meeting, &id)?;
 
     let stored = state.stored_meetings().await?;
+    if meeting.share(&id).is_some() && valid_share(&state, &meeting, &id).is_none() {
+        stored.unshare(&room, &id).await;
+    }
+
     let new = Share { key: rand::random(), is_complete: complete, author: None };
     let share = stored.share(&room, &id, &user, new).await?;
     stored.store().await.map_err(Refusal::from)?;
@@ -91,8 +96,15 @@ pub(super) async fn share_of_link(
 ) -> Result<(StoredMeeting, Share), Refusal> {
     state.require_confirmed().await?;
     let meeting = state.stored_meetings().await?.get(room);
-    let share = meeting.as_ref().and_then(|it| it.share(id)).filter(|share| is_link(state, link, &subject(id, *share)));
+    let share = meeting.as_ref().and_then(|it| valid_share(state, it, id));
+    let share = share.filter(|share| is_link(state, link, &subject(id, *share)));
     meeting.zip(share).ok_or(Refusal::Unknown("past meeting"))
+}
+
+/// The share of a page, unless its author has lost the right to it, for example by a removal from `meetings.users`.
+pub(super) fn valid_share(state: &HttpState, meeting: &StoredMeeting, id: &str) -> Option<Share> {
+    let is_entitled = |author: u64| Authors::of(state, &meeting.room).entitled.contains(&Alias::from(author));
+    meeting.share(id).filter(|share| share.author.is_none_or(is_entitled))
 }
 
 fn subject(id: &str, share: Share) -> String {
