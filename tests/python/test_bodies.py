@@ -29,7 +29,7 @@ from bodies import (
 )
 from certificates import trusting, write_certificate
 from livekit.protocol import room as room_proto
-from node import token
+from node import server_token, token
 from signal_client import Session, join_request, open_socket
 from test_https import tls_flags
 from websockets.exceptions import ConnectionClosed
@@ -140,7 +140,7 @@ def test_websockets_joins_and_tokens_with_too_many_values_are_refused(meter):
         with Session(meter.node, token(ROOM, "bob")) as session, pytest.raises(ConnectionClosed, match="the limit is 20000"):
             session.socket.send(frame)
             session.receive("pong_resp")
-    with open_socket(meter.node, full_token(), "/agent") as worker, pytest.raises(ConnectionClosed):
+    with open_socket(meter.node, server_token(agent=True), "/agent") as worker, pytest.raises(ConnectionClosed):
         worker.send(objects)
         worker.recv(5)
     assert "the limit is 20000" in meter.node.tail()
