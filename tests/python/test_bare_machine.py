@@ -172,8 +172,8 @@ async def test_node_serves_survives_a_panic_and_stops_while_its_log_is_not_read(
 
 def test_dropped_log_lines_are_counted_and_the_last_ones_written() -> None:
     with ThreadPoolExecutor() as threads, node_with_a_full_pipe("--set", "logging.level=info,starling::http=debug") as (node, pipe):
-        # The line about the refusal has the unknown key.
-        headers = {"Authorization": f"Bearer {token('room', 'ada', iss='k' * 4_000)}", "Connection": "Upgrade", "Upgrade": "websocket"}
+        # Each refusal is a line of 190 bytes, so the queue is full after 5,500 requests.
+        headers = {"Authorization": f"Bearer {token('room', 'ada', iss='k' * 100)}", "Connection": "Upgrade", "Upgrade": "websocket"}
         headers |= {"Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "A" * 22 + "=="}
 
         def overflows() -> float:
@@ -181,7 +181,7 @@ def test_dropped_log_lines_are_counted_and_the_last_ones_written() -> None:
                 assert request(node, "GET", "/rtc", headers)[0] == 401
             return metric(node, "starling_log_lines_dropped_total")
 
-        dropped = until("the queue of the log overflows", overflows, 60)
+        dropped = until("the queue of the log overflows", overflows, 180)
         until(
             "the log reports them", lambda: any(int(count) >= dropped for line in pipe for count in re.findall(rb"were dropped.* lines=(\d+)", line))
         )
