@@ -5,7 +5,7 @@ pub(crate) mod archive;
 mod deletion;
 
 use crate::Meeting;
-use crate::files::is_file_id;
+use crate::file_id::is_file_id;
 use crate::records::{CHAT as PREFIX, Records};
 use crate::request::{Caller, MeetingError, read};
 use crate::text_stream::{FinishedStream, TEXT_BYTES_MAX, TextStreams};

@@ -1,5 +1,6 @@
 //! Access to the chat's files. A token does not prove that its holder is in the meeting: anybody with a link gets one.
 
+use crate::file_id::is_file_id;
 use crate::request::{Caller, MeetingError, Reply, read};
 use crate::{Lock, Meeting};
 use serde::{Deserialize, Serialize};
@@ -8,9 +9,6 @@ use std::collections::BTreeSet;
 
 /// Pictures of one whiteboard: as many as a room has chat files.
 const PICTURES_MAX: usize = 1_000;
-/// Prefix and greatest length of the ids of chat files.
-const FILE_PREFIX: &[u8] = b"FI_";
-const FILE_ID_BYTES_MAX: usize = 64;
 
 /// Body of [`crate::method::InternalMethod::FileAccess`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,12 +44,6 @@ pub enum Presence {
     Left,
     /// Has never entered.
     Never,
-}
-
-/// Whether a text has the form of a chat file's id.
-pub(crate) fn is_file_id(id: &[u8]) -> bool {
-    id.len() <= FILE_ID_BYTES_MAX
-        && id.strip_prefix(FILE_PREFIX).is_some_and(|it| it.iter().all(u8::is_ascii_alphanumeric))
 }
 
 impl Meeting {

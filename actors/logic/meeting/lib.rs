@@ -15,6 +15,7 @@ mod encryption;
 mod entry;
 mod entry_mode;
 mod events;
+mod file_id;
 mod files;
 mod group_work;
 mod internal;

@@ -74,6 +74,7 @@ fn token_fields() -> Vec<Field> {
     });
     let optional = json!({
         "nbf": 1, "iat": 1, "jti": "a", "originalExp": 1, "omitsValues": true, "roomConfig": {}, "admin": "a", "sip": {}, "video": video,
+        "meetingRealm": "page", "linkAuthor": 1,
     });
     let claims: Claims = serde_json::from_value(optional).unwrap();
 

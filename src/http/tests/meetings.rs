@@ -5,9 +5,14 @@ use crate::config::{MeetingAccess, MeetingUser};
 use starling_protocol::token::verify;
 
 pub(super) async fn meetings(access: MeetingAccess) -> Server {
+    meetings_with_privacy(access, true).await
+}
+
+pub(super) async fn meetings_with_privacy(access: MeetingAccess, is_private: bool) -> Server {
     let hash = Secret::new(admin::hash());
     server(|config| {
         config.meetings.access = access;
+        config.meetings.private = is_private;
         config.meetings.users =
             ["ada", "bob"].map(|name| MeetingUser { name: name.into(), password_hash: hash.clone() }).into();
     })

@@ -1,6 +1,6 @@
 //! Stored meetings: their owners, their settings in tokens and rooms, identities of browsers, and the brand.
 
-use super::meetings::{host_of, link, log_in_as, meetings, post};
+use super::meetings::{host_of, link, log_in_as, meetings, meetings_with_privacy, post};
 use super::*;
 use crate::config::MeetingAccess::{Link, Login, Open};
 use serde_json::Value;
@@ -34,7 +34,8 @@ fn with_token(claims: &Claims) -> String {
 
 #[tokio::test]
 async fn only_its_owner_sees_changes_and_deletes_a_meeting() {
-    let server = meetings(Link).await;
+    // The fake lists every room as running, and a private meeting cannot be deleted then.
+    let server = meetings_with_privacy(Link, false).await;
     let ada = log_in_as(&server, "ada").await;
     let bob = log_in_as(&server, "bob").await;
     let request = json!({ "title": " Maths 7B ", "entry": "waiting", "locks": ["notes", "chat"] });

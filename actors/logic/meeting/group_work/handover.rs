@@ -64,7 +64,7 @@ impl Meeting {
 
     /// `None` if the round is over, or nobody has entered the room.
     pub(crate) fn group_open_until_ms(&self) -> Option<i64> {
-        self.records.get(OPEN_UNTIL).filter(|_| self.records.contains(HANDOVER))
+        if self.records.contains(HANDOVER) { self.records.get(OPEN_UNTIL) } else { None }
     }
 
     pub(crate) fn join_group(&mut self, who: &Caller, now_ms: i64) {
