@@ -75,6 +75,8 @@ impl RoomState {
         let restored = self.restore_sessions(theirs, now);
         restored.iter().for_each(|sid| self.announce(sid, true, now));
         restored.iter().for_each(|sid| self.subscribe_restored(sid));
+        // A document of 0.3.0 has no realm, which then follows from its sessions.
+        self.open_for(None);
 
         let missing = self.deliver_missing(reliable_messages, now);
         self.share_merged(&missing, now);
