@@ -24,7 +24,7 @@ class Worker(Observer):
 
     async def register(self, available: bool = True, accept: dict[str, Any] | None = None, **request: Any) -> None:
         self.available, self.accept = available, accept or {}
-        headers = {"Authorization": f"Bearer {token('', 'worker', {'agent': True})}"}
+        headers = {"Authorization": f"Bearer {token('', 'worker', {'agent': True, 'roomJoin': False})}"}
         self.socket = await self.server.http.ws_connect(f"http://{self.server.address}/agent?protocol=1", headers=headers)
         self.reader = asyncio.create_task(self._read())
         await self._send(register={"version": "1.0.0", **request})
