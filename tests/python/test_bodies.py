@@ -20,7 +20,6 @@ from bodies import (
     connect,
     field,
     filled_list,
-    full_token,
     lists_of,
     repeat,
     routes,
