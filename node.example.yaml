@@ -472,6 +472,9 @@ meetings:
   access: off
   # Whether only the owner and the co-owners of a meeting are its hosts by their login.
   private: true
+  # Whether applications' tokens also enter rooms that a user or a Jitsi application has opened by name. A user who guesses
+  # the name of an application's room then hears its participants.
+  admit_applications: false
   # Users who may log in with a password. `starling password-hash` prints the hash.
   users: []
     # - name: ada

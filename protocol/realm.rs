@@ -8,8 +8,10 @@ use serde::{Deserialize, Serialize};
 pub enum Realm {
     /// A holder of an API key, by a token or by the server API.
     Application,
-    /// The users and guests of the meeting page.
+    /// A user or a visitor of the meeting page, who has chosen the name.
     Page,
+    /// The meeting page, under a random name or by the link of an operator or an application. Applications and the page both enter.
+    Shared,
     /// An application of Jitsi's interface, by a hash of its id.
     Jitsi(u64),
 }
@@ -18,6 +20,10 @@ impl Realm {
     /// Whether a room's realm excludes a token's. A room that nobody has opened yet and a token without a realm exclude nothing.
     #[must_use]
     pub fn differ(room: Option<Self>, token: Option<Self>) -> bool {
-        room.zip(token).is_some_and(|(room, token)| room != token)
+        match (room, token) {
+            (None, _) | (_, None | Some(Self::Shared)) => false,
+            (Some(Self::Shared), Some(Self::Application | Self::Page)) => false,
+            (Some(room), Some(token)) => room != token,
+        }
     }
 }

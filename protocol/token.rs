@@ -256,7 +256,7 @@ impl Claims {
             _ if self.meeting_realm.is_some() => self.meeting_realm,
             "sip" if self.video.meeting_page => None,
             "ingress" if is_page_encoder => None,
-            _ if self.video.meeting_page => Some(crate::Realm::Page),
+            _ if self.video.meeting_page => Some(crate::Realm::Shared),
             _ => Some(crate::Realm::Application),
         }
     }

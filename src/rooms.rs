@@ -87,6 +87,7 @@ pub fn rooms_config(
 
     rooms.room = RoomRules {
         auto_create: config.room.auto_create,
+        admits_applications: config.meetings.admit_applications || config.is_open_to_all(),
         enable_remote_unmute: config.room.enable_remote_unmute,
         enable_data_tracks: config.enable_data_tracks,
         full_room_in_webhooks: config.room.enable_full_room_in_webhooks,

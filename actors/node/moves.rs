@@ -75,7 +75,7 @@ impl Rooms {
         let identity = identity.to_owned();
         let found = self.call(from, RoomCall::Participant { identity: identity.clone() }).await?;
         let participant: lk::ParticipantInfo = found.message().ok_or(TransferError::NoParticipant)?;
-        let create = || self.create_room(lk::CreateRoomRequest { name: to.to_string(), ..Default::default() });
+        let create = || self.open_destination(to, how);
         let mut destination = self.place_if_needed(to, how != Transfer::Forward, create).await?;
         let takes_place = how != Transfer::Forward && !matches!(participant.kind(), Kind::Agent | Kind::Egress);
         let moved = (how != Transfer::Forward).then(|| Blob::of(&participant));
@@ -109,6 +109,18 @@ impl Rooms {
             let _ = self.call(to, RoomCall::CancelReservation { identity }).await;
         }
         Err(error)
+    }
+
+    /// The destination, which is created if it does not exist. `CreateRoom` refuses a user's room, to which only its own people return.
+    async fn open_destination(&self, to: &RoomName, how: Transfer) -> Result<lk::Room, JoinError> {
+        match self.create_room(lk::CreateRoomRequest { name: to.to_string(), ..Default::default() }).await {
+            Err(JoinError::OtherRealm) if how == Transfer::MoveInMeeting => {
+                let answer = self.call(to, RoomCall::Room).await;
+                let answer = answer.map_err(|error| JoinError::Unavailable { reason: error.reason.into() })?;
+                answer.message().ok_or(JoinError::RoomNotFound)
+            }
+            created => created,
+        }
     }
 
     async fn reserve(

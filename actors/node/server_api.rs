@@ -6,7 +6,7 @@ use crate::rooms::Rooms;
 use starling_placement::{Epoch, RoomHints};
 use starling_protocol::livekit as lk;
 use starling_protocol::{ParticipantIdentity, RoomName};
-use starling_room_logic::{JoinError, RoomCall, RoomSettings};
+use starling_room_logic::{CallRefusal, JoinError, RoomAnswer, RoomCall, RoomSettings};
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
 
@@ -27,6 +27,7 @@ impl Rooms {
         let call = RoomCall::Create { request: Blob::of(&request), epoch };
         let unavailable = |reason: String| JoinError::Unavailable { reason: reason.into() };
         match self.route_call(RoomName::from_ref(&request.name), call, &hints).await {
+            Ok(RoomAnswer::Refused(CallRefusal::OtherRealm)) => Err(JoinError::OtherRealm),
             Ok(answer) => answer.message().ok_or_else(|| unavailable("the room did not start".into())),
             Err(CallFailure::Placement(error)) => Err(error),
             Err(failure) => Err(unavailable(Unavailable::from(failure).reason)),

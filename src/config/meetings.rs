@@ -94,6 +94,8 @@ pub struct Meetings {
     pub access: MeetingAccess,
     /// Whether only the owner and the co-owners of a meeting are its hosts by their login.
     pub private: bool,
+    /// Whether applications' tokens also enter rooms that a user or a Jitsi application has opened by name.
+    pub admit_applications: bool,
     /// Users who may log in with a password.
     pub users: Vec<MeetingUser>,
     /// Validity of a login, seconds.
@@ -130,6 +132,7 @@ impl Default for Meetings {
         Self {
             access: MeetingAccess::default(),
             private: true,
+            admit_applications: false,
             users: Vec::new(),
             session: 7 * 24 * 3_600,
             openid: OpenId::default(),

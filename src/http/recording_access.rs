@@ -9,7 +9,7 @@
 //! | of the owner | a day has passed, or the owner stops sharing any page of the meeting |
 
 use super::clock;
-use super::meetings::authors::Authors;
+use super::meetings::authors::entitled_authors;
 use super::recording_link::{self, RECORDING_LINKS, SAME_LINK_S, short_expiry};
 use super::refusal::Refusal;
 use super::state::HttpState;
@@ -99,7 +99,7 @@ async fn has_entitled_author(state: &HttpState, link: &str, id: &str) -> Result<
     let room = main_room_or_self(RoomName::from_ref(&recording.room_name));
     let meeting = state.stored_meetings().await?.get(&room);
 
-    let mut authors = Authors::of(state, &room).entitled;
+    let mut authors = entitled_authors(state, &room);
     authors.extend(meeting.map(|meeting| Alias::of(&for_owner(id, &meeting))));
     Ok(authors.iter().any(|author| recording_link::is_by(link, id, *author, &keys, now_s)))
 }

@@ -5,7 +5,7 @@ import uuid
 from pathlib import Path
 
 import pytest
-from node import open_node
+from node import KEY, SECRET, Node, open_node
 
 
 def pytest_addoption(parser):
@@ -52,6 +52,13 @@ def node_survives(node):
     assert node.alive, "an earlier test ended the node"
     yield
     assert node.alive, f"this test ended the node:\n{node.tail()}"
+
+
+@pytest.fixture
+def production(monkeypatch):
+    """The test's nodes run outside development mode."""
+    monkeypatch.setattr(Node, "MODE", ("--keys", f"{KEY}: {SECRET}", "--bind", "127.0.0.1", "--set", "rtc.node_ip=127.0.0.1"))
+    monkeypatch.setattr(Node, "SWITCHES", ())
 
 
 @pytest.fixture

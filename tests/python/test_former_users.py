@@ -7,6 +7,7 @@ from contextlib import closing
 
 import pytest
 import requests
+from livekit.protocol import rtc
 from node import Node, free_port
 from openid_provider import OpenIdProvider
 from signal_client import Session
@@ -106,11 +107,12 @@ def test_links_of_a_co_owner_by_group_end_and_those_of_the_owner_stay(end):
         assert works(of_ada + of_eve) == [True] * 8
         unused = join(node, of_eve[1])[1]["token"]
 
-        with Session(node, present := join(node, of_eve[1])[1]["token"]):
+        with Session(node, present := join(node, of_eve[1])[1]["token"]) as session:
             if end == "removal":
                 ada.ask(node, "PATCH", f"meetings/{room}", co_owners=[])
             else:
                 run(node, "user", "offboard", "openid:u-1", "--force")
+            assert session.receive("leave").leave.action == rtc.LeaveRequest.RECONNECT
             assert (works(of_eve), works(of_ada)) == ([True, False, False, False], [True] * 4)
             assert get(node, "/rtc/validate", unused)[0] == 401
             assert post(node, "/meet/links", present, {"room": room, "role": "host"})[0] in (401, 403)

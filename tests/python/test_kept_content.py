@@ -6,7 +6,7 @@ import json
 import time
 
 import pytest
-from bigbluebutton import FLAGS, Application
+from bigbluebutton import FLAGS, Application, ask_room
 from node import Node, token
 from participant import joined
 from s3 import s3_server
@@ -23,12 +23,6 @@ from test_uploads import COMPLETE, sound, speaking, target
 from cluster import admin, cluster_of, command, get, operate, post, rooms, until
 
 MESSAGES = 600
-
-
-def ask_room(node, access: str, path: str, **body) -> dict:
-    status, answer = post(node, f"/meet/room/{path}", access, body)
-    assert status == 200, answer
-    return json.loads(answer)
 
 
 def upload(node, access: str, name: str) -> str:

@@ -4,6 +4,7 @@ import json
 
 import jitsi
 import pytest
+from bigbluebutton import ask_room
 from node import Node, server_token, token
 from signal_client import Session
 from test_meetings import join, new_link
@@ -41,6 +42,51 @@ def test_name_opens_no_room_of_an_application(setting):
         with Session(node, invited["token"]) as session:
             assert (invited["role"], [each.identity for each in session.join.other_participants]) == ("guest", ["patient"])
             assert ada.role(node, "clinic") == "link_required"
+
+
+def twirp(node, method: str, access: str, **body) -> int:
+    return post(node, f"/twirp/livekit.RoomService/{method}", access, body)[0]
+
+
+@pytest.mark.gate("default")
+@pytest.mark.parametrize("settings", [(), ("--set", "meetings.admit_applications=true")], ids=["default", "admitted"])
+def test_nobody_hears_an_application_by_taking_its_name_first(production, settings):
+    with Node((*with_staff(), *jitsi.FLAGS, "--set", "meetings.access=open", *settings)) as node, Session(node, token("lobby", "patient")):
+        ada = Colleague(node, "ada")
+        board = ada.ask(node, "POST", "meetings", title="Board")["room"]
+        typed = {
+            "by-login": ada.token(node, "by-login"),
+            "by-stranger": by_name(node, "by-stranger")[1]["token"],
+            "by-jitsi": jitsi.join(node, "by-jitsi", name="Cem", moderator=True),
+        }
+        shared = {board: ada.token(node, board), "by-link": join(node, new_link(node, "by-link"))[1]["token"]}
+
+        for room, first in (typed | shared).items():
+            is_admitted = room in shared or bool(settings)
+            with Session(node, first), Session(node, token(room, "minutes", kind="agent")):
+                mover = server_token(roomAdmin=True, room="lobby", destinationRoom=room)
+                statuses = [
+                    twirp(node, "CreateRoom", server_token(roomCreate=True), name=room),
+                    twirp(node, "ForwardParticipant", mover, room="lobby", identity="patient", destination_room=room),
+                ]
+                assert statuses == [200 if is_admitted else 409] * 2, room
+                if is_admitted:
+                    Session(node, token(room, "doctor")).leave()
+                else:
+                    assert refusal(node, token(room, "doctor"))[0] == 403
+                    assert twirp(node, "MoveParticipant", mover, room="lobby", identity="patient", destination_room=room) == 409
+
+
+@pytest.mark.gate
+def test_guest_returns_from_a_breakout_room_to_a_users_meeting(production):
+    with Node(with_staff()) as node:
+        host = Colleague(node, "ada").token(node, "team")
+        with Session(node, host), Session(node, join(node, link_of(node, host, "team"))[1]["token"]) as guest:
+            ask_room(node, host, "breakouts/open", id="1", rooms=["Red"], places={guest.join.participant.identity: 1})
+            with Session(node, guest.receive("room_moved").room_moved.token) as away:
+                ask_room(node, host, "breakouts/close")
+                with Session(node, away.receive("room_moved", 90).room_moved.token) as back:
+                    assert back.join.room.sid == guest.join.room.sid
 
 
 @pytest.mark.gate

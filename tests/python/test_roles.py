@@ -33,12 +33,6 @@ SCHEDULE = {"start": "2099-03-01T10:00", "time_zone": "Europe/Berlin", "minutes"
 HIDDEN = ("no such recording", "checksumError", "this meeting allows only")
 
 
-@pytest.fixture
-def production(monkeypatch):
-    monkeypatch.setattr(Node, "MODE", ("--keys", f"{KEY}: {SECRET}", "--bind", "127.0.0.1", "--set", "rtc.node_ip=127.0.0.1"))
-    monkeypatch.setattr(Node, "SWITCHES", ())
-
-
 def documented_routes() -> set[str]:
     """The routes of the HTTP port in the reference, which `test_reference.py` compares with the code."""
     sections = dict(re.findall(r"^## (.*)\n((?:(?!## ).*\n)*)", (ROOT / "docs/reference/routes.md").read_text(), re.MULTILINE))

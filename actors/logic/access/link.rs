@@ -75,7 +75,7 @@ impl Issuer {
         let (kind, number) = match self {
             Self::Cluster => return Vec::new(),
             Self::Host(Realm::Application) => (0, 0),
-            Self::Host(Realm::Page) => (1, 0),
+            Self::Host(Realm::Page | Realm::Shared) => (1, 0),
             Self::Host(Realm::Jitsi(application)) => (2, application),
             Self::User(author) => (3, author.into()),
         };

@@ -172,7 +172,9 @@ impl Applicant {
         self.is_host_by_login(venue) || has_login && venue.access != AccessMode::Link && !venue.is_foreign()
     }
 
-    fn is_host_by_login(self, venue: &Venue) -> bool {
+    /// Whether the login alone makes the applicant a host.
+    #[must_use]
+    pub fn is_host_by_login(self, venue: &Venue) -> bool {
         let Self::Browser { login: Some(relation), .. } = self else { return false };
         let are_all_users_hosts = !venue.is_private && venue.access != AccessMode::Login;
         let is_entitled = relation != Relation::Colleague || are_all_users_hosts || self.opens_meeting(venue);

@@ -31,7 +31,9 @@ impl Meeting {
                 Ok(json!({}))
             }
             // The room answers these.
-            InternalMethod::FileAccess | InternalMethod::Standing => Err(MeetingError::unknown(&method.into())),
+            InternalMethod::FileAccess | InternalMethod::Standing | InternalMethod::KeepLinkHosts => {
+                Err(MeetingError::unknown(&method.into()))
+            }
         }
     }
 }

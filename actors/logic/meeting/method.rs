@@ -187,6 +187,8 @@ methods! {
         FileAccess = "file-access",
         /// Reads the standing of the token's holder in the body. Hosts of released versions answer 404 or nothing.
         Standing = "standing",
+        /// Has the hosts join again whose link is by none of the authors in the body.
+        KeepLinkHosts = "keep-link-hosts",
     }
 }
 

@@ -16,6 +16,9 @@ pub struct TokenFacts {
     pub is_cohost: bool,
     /// Whether the token allows recording.
     pub may_record: bool,
+    /// See [`Claims::link_author`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub link_author: Option<u64>,
 }
 
 impl TokenFacts {
@@ -27,6 +30,7 @@ impl TokenFacts {
             issued_ms: is_page_token.then(|| claims.issue_time_ms()),
             is_cohost: claims.video.cohost,
             may_record: claims.video.room_record,
+            link_author: claims.link_author,
         }
     }
 

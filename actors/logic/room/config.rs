@@ -108,6 +108,8 @@ impl RoomsConfig {
 pub struct RoomRules {
     /// Whether a join creates a missing room.
     pub auto_create: bool,
+    /// Whether applications also enter the rooms that users and Jitsi applications have opened.
+    pub admits_applications: bool,
     /// Whether the server API may unmute a track.
     pub enable_remote_unmute: bool,
     /// Whether participants may publish data tracks.
@@ -130,6 +132,7 @@ impl Default for RoomRules {
     fn default() -> Self {
         Self {
             auto_create: true,
+            admits_applications: false,
             enable_remote_unmute: false,
             enable_data_tracks: true,
             full_room_in_webhooks: false,

@@ -21,7 +21,7 @@ pub enum JoinError {
     #[error("a host has removed you for the rest of this meeting")]
     Banned,
     /// An application or another side has opened the room. A released signal node reports the room as unavailable.
-    #[error("this room belongs to somebody else: joining needs a link or a token from there")]
+    #[error("this room belongs to somebody else, who has opened it first: use a link from there, or another name")]
     OtherRealm,
     /// The token names no identity.
     #[error("identity cannot be empty")]

@@ -179,14 +179,14 @@ impl Nodes {
         !self.has_bucket && self.can_widen(entry, self.spread(self.counted_holders(entry)))
     }
 
-    /// Whether another version of a report has replaced this node's, whose additions may then be in this zone only.
+    /// Whether another version of a report has replaced this node's, whose additions may then be on this disk only.
     pub(crate) fn has_unmerged_version(&self, entry: &Entry) -> bool {
         let me = self.view.me.node_id.as_str();
         let has_other_version = matches!(entry.state_at(me), Some(CopyState::Held(_))) && !entry.is_held_by(me);
-        self.has_zones() && !self.has_bucket && entry.kind().is_report() && has_other_version
+        !self.has_bucket && entry.kind().is_report() && has_other_version
     }
 
-    /// Whether the present version of a report may have been lost with its zone, before another zone had it.
+    /// Whether the present version of a report may have been lost with its holders, before it was acknowledged.
     pub(crate) fn has_lost_version(&self, entry: &Entry) -> bool {
         self.has_unmerged_version(entry) && !entry.holders().any(|holder| holder == BUCKET || self.is_living(holder))
     }

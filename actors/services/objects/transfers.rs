@@ -26,7 +26,7 @@ const FAILURES_MAX: u32 = 8;
 const BUSY_AFTER: Duration = Duration::from_secs(20);
 
 impl Objects {
-    /// Makes the second copy of an object that was just written. Only a copy for another zone gets several attempts.
+    /// Makes the second copy of an object that was just written. Only a merge and a copy for another zone get several attempts.
     pub(crate) async fn copy_now(&self, id: &str) {
         let attempt = || async move {
             if self.entry(id).is_some_and(|entry| self.nodes().has_unmerged_version(&entry)) {

@@ -5,7 +5,7 @@ use super::body::Empty;
 use super::change_request::ChangeRequest;
 use crate::audit::AuditAction;
 use crate::http::meetings::co_owners::require_ownership;
-use crate::http::meetings::presence::visits_of;
+use crate::http::meetings::presence::{demote_link_hosts, visits_of};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use serde::{Deserialize, Serialize};
@@ -68,7 +68,10 @@ pub(super) async fn offboard(change: ChangeRequest<OffboardingRequest>) -> Answe
 
     let transferred = rooms_where(stored, |meeting| meeting.owner() == Some(&account));
     if to.is_none() && !transferred.is_empty() {
-        return Err(Refusal::Body(format!("to is missing, but {account} owns {} meetings", transferred.len())));
+        return Err(Refusal::Body(format!(
+            "{account} owns {} meetings: name their new owner with `to` (--to)",
+            transferred.len()
+        )));
     }
     if let Some(email) = &request.email
         && !email.contains('@')
@@ -102,6 +105,10 @@ pub(super) async fn offboard(change: ChangeRequest<OffboardingRequest>) -> Answe
     let mut remaining = remaining_access(&account, request);
     let disconnected = disconnect(state, &account, request.dry_run, &mut remaining).await;
     if !request.dry_run {
+        if let Err(error) = demote_link_hosts(state, |_| true).await {
+            remaining.push(format!("hosts who have entered by the user's links ({error}): repeat the request"));
+        }
+
         for room in &disconnected {
             state.audit(change.event(AuditAction::Removed).detail("offboarded").room(room).object(&account));
         }

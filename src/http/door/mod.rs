@@ -117,7 +117,7 @@ async fn identify(state: &HttpState, claims: Claims, action: Action) -> Result<C
         is_revoked(state, &caller.claims)? || is_token_of_former(state, &caller.claims, dates.unused_hosts_ms);
     caller.unused_hosts_ms = dates.unused_hosts_ms;
 
-    let has_lost_author = has_lost_author(state, &caller.claims);
+    let has_lost_author = has_lost_author(state, &caller.claims).await?;
     let needs_standing = action.needs_standing() || caller.must_have_entered() || has_lost_author;
     if caller.has_meeting_role() && needs_standing && !caller.is_revoked {
         caller.standing = standing_of(state, &caller.claims).await?;

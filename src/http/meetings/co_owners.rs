@@ -1,6 +1,6 @@
 //! The co-owners in a request, the check that all nodes honour them, and the end of their role.
 
-use super::presence::{running_room, visits_of};
+use super::presence::{demote_link_hosts, running_room, visits_of};
 use super::removal::end_unused_host_tokens;
 use super::user_audit::UserAudit;
 use crate::audit::AuditAction;
@@ -85,5 +85,5 @@ pub(super) async fn end_roles_of_former(
         }
     }
 
-    Ok(())
+    demote_link_hosts(state, |room| meeting_of(&room.into()) == meeting.room).await
 }

@@ -286,7 +286,10 @@ pub(super) async fn entitlement(
     let covers_series = applicant.enters_by_login(&venue)
         || venue.access == AccessMode::Open
         || valid_link.is_some_and(|link| link.is_of_series());
-    let link_author = valid_link.and_then(|link| link.issuer.author());
+    let link_author = match valid_link {
+        Some(link) if !applicant.is_host_by_login(&venue) => link.issuer.author(),
+        _ => None,
+    };
     Ok(Entitlement { applicant, venue, user, visitor: None, link_author, covers_series })
 }
 

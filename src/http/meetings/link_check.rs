@@ -1,6 +1,6 @@
 //! The check of a link to a meeting: its signature, its issuer and its withdrawal.
 
-use super::authors::Authors;
+use super::authors::{entitled_authors, possible_authors};
 use super::refusal::MeetingRefusal;
 use super::state::LINKS;
 use crate::http::state::HttpState;
@@ -16,10 +16,9 @@ pub(super) fn check_link(
     link: &str,
     now: i64,
 ) -> Result<MeetingLink, MeetingRefusal> {
-    let authors = Authors::of(state, room);
     let mut issuers = vec![Issuer::Cluster, Issuer::Host(Realm::Page)];
     issuers.extend(state.integrations.jitsi.iter().map(|(id, _)| Issuer::Host(jitsi::realm_of(id))));
-    issuers.extend(authors.known.iter().copied().map(Issuer::User));
+    issuers.extend(possible_authors(state, room).into_iter().map(Issuer::User));
 
     let keys = derive_all(&state.keys.get(), LINKS);
     let link = MeetingLink::decode(link, room, &keys, &issuers, now).map_err(|error| match error {
@@ -27,7 +26,7 @@ pub(super) fn check_link(
         LinkError::Expired => MeetingRefusal::LinkExpired,
     })?;
 
-    let has_lost_author = link.issuer.author().is_some_and(|author| !authors.entitled.contains(&author));
+    let has_lost_author = link.issuer.author().is_some_and(|author| !entitled_authors(state, room).contains(&author));
     if has_lost_author || state.services()?.rooms.is_link_withdrawn(room, &link.id(), link.created_at) {
         return Err(MeetingRefusal::LinkWithdrawn);
     }

@@ -1,5 +1,6 @@
 //! The people in running rooms, and the removal of one user from them.
 
+use super::authors::entitled_authors;
 use super::settings::ask_room;
 use crate::http::door::standing::devices_in;
 use crate::http::refusal::Refusal;
@@ -80,12 +81,24 @@ pub(crate) async fn visits_of(
     account: &str,
     is_wanted: impl Fn(&str) -> bool,
 ) -> Result<Vec<Visit>, Refusal> {
-    let rooms = state.services()?.rooms.list_rooms(Vec::new()).await?;
-    let names: Vec<String> = rooms.into_iter().map(|room| room.name).filter(|name| is_wanted(name)).collect();
-
-    let calls = stream::iter(names).map(|room| visit_to(state, room.into(), account));
+    let calls = stream::iter(running_rooms(state, is_wanted).await?).map(|room| visit_to(state, room, account));
     let visits: Vec<Option<Visit>> = calls.buffer_unordered(PARALLEL_CALLS).try_collect().await?;
     Ok(visits.into_iter().flatten().collect())
+}
+
+/// Makes guests of the hosts in the wanted rooms whose link's author has lost the right to it.
+pub(crate) async fn demote_link_hosts(state: &HttpState, is_wanted: impl Fn(&str) -> bool) -> Result<(), Refusal> {
+    let demote = |room: RoomName| async move {
+        let authors: Vec<u64> = entitled_authors(state, &room).into_iter().map(u64::from).collect();
+        ask_room(state, &room, InternalMethod::KeepLinkHosts.into(), &json!(authors)).await.map(drop)
+    };
+    let calls = stream::iter(running_rooms(state, is_wanted).await?).map(demote);
+    calls.buffer_unordered(PARALLEL_CALLS).try_collect().await
+}
+
+async fn running_rooms(state: &HttpState, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<RoomName>, Refusal> {
+    let rooms = state.services()?.rooms.list_rooms(Vec::new()).await?;
+    Ok(rooms.into_iter().map(|room| room.name).filter(|name| is_wanted(name)).map(RoomName::from).collect())
 }
 
 async fn visit_to(state: &HttpState, room: RoomName, account: &str) -> Result<Option<Visit>, Refusal> {

@@ -1,6 +1,6 @@
 //! The reload of `meetings.users`.
 
-use super::presence::visits_of;
+use super::presence::{demote_link_hosts, visits_of};
 use crate::config::MeetingUser;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
@@ -29,5 +29,5 @@ async fn disconnect(state: &HttpState, account: &str) -> Result<(), Refusal> {
     for visit in visits_of(state, account, |_| true).await? {
         visit.end(state).await?;
     }
-    Ok(())
+    demote_link_hosts(state, |_| true).await
 }

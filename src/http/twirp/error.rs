@@ -123,7 +123,7 @@ impl From<CallRefusal> for TwirpError {
     fn from(refusal: CallRefusal) -> Self {
         let code = match refusal {
             CallRefusal::Full | CallRefusal::TooMany => Code::ResourceExhausted,
-            CallRefusal::IdentityTaken => Code::AlreadyExists,
+            CallRefusal::IdentityTaken | CallRefusal::OtherRealm => Code::AlreadyExists,
             CallRefusal::TokenRevoked
             | CallRefusal::UnmuteDisabled
             | CallRefusal::Forwarded
@@ -166,6 +166,7 @@ impl From<JoinError> for TwirpError {
             | JoinError::UnknownPreset { .. }
             | JoinError::ParticipantFieldTooLong { .. } => Code::InvalidArgument,
             JoinError::NodeFull { .. } | JoinError::NoCapacity { .. } => Code::ResourceExhausted,
+            JoinError::OtherRealm => Code::AlreadyExists,
             _ => Code::Unavailable,
         };
         Self::new(code, error.to_string())

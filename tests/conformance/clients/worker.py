@@ -21,6 +21,7 @@ class Worker(Observer):
         self.registered = asyncio.Event()
         self.job_id = ""
         self.jobs = 0
+        self.socket = None
 
     async def register(self, available: bool = True, accept: dict[str, Any] | None = None, **request: Any) -> None:
         self.available, self.accept = available, accept or {}
@@ -52,5 +53,6 @@ class Worker(Observer):
         await self._send(update_job={"job_id": self.job_id, **update})
 
     async def close(self) -> None:
-        await self.socket.close()
-        self.reader.cancel()
+        if self.socket:
+            await self.socket.close()
+            self.reader.cancel()

@@ -162,6 +162,9 @@ pub enum CallRefusal {
         /// The limit.
         limit: usize,
     },
+    /// A user or a Jitsi application has opened a room of this name.
+    #[error("this room belongs to somebody else")]
+    OtherRealm,
 }
 
 /// One of the attempts to deliver a call to the room's host.

@@ -246,11 +246,13 @@ impl RoomState {
         Some(())
     }
 
-    fn new_session(&self, join: &Join) -> Session {
-        let record = ParticipantRecord {
-            unconfirmed_mutes: self.room.omitted_values.mutes_of(&join.claims.sub),
-            ..first_record(join, &self.config, self.room.settings.media)
-        };
+    fn new_session(&mut self, join: &Join) -> Session {
+        let mut record = first_record(join, &self.config, self.room.settings.media);
+        record.unconfirmed_mutes = self.room.omitted_values.take_mutes(&join.claims.sub);
+        if let Some(ticket) = &join.routing.ticket {
+            record.unconfirmed_mutes.extend(ticket.mutes.iter().cloned());
+        }
+
         Session { record, protocol: join.parameters.client.protocol, ..Session::default() }
     }
 

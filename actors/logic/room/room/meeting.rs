@@ -33,6 +33,9 @@ impl RoomState {
         if *method == InternalMethod::FileAccess {
             return Some(self.files().file_access(from, body));
         }
+        if *method == InternalMethod::KeepLinkHosts {
+            return Some(self.keep_link_hosts(body, now));
+        }
         if *method == WebinarMethod::Preview {
             return Some(Reply::json(&self.meeting.webinar_preview(from)));
         }

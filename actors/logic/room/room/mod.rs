@@ -16,6 +16,7 @@ pub(crate) mod info;
 mod inspect;
 pub(crate) mod join;
 mod leave;
+mod link_hosts;
 mod meeting;
 mod merge;
 mod private_lists;

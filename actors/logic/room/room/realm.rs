@@ -1,6 +1,7 @@
 //! The realm of a room, which its first participant or `CreateRoom` sets. Tokens of another realm do not enter.
 
 use crate::error::JoinError;
+use crate::permission;
 use crate::room::RoomState;
 use starling_meeting::breakouts::main_room;
 use starling_protocol::Realm;
@@ -24,10 +25,16 @@ impl RoomState {
         }
     }
 
+    /// Whether the room excludes this realm. The main room decides for its breakout rooms.
+    pub(super) fn excludes(&self, realm: Option<Realm>) -> bool {
+        let is_admitted = realm == Some(Realm::Application) && self.config.room.admits_applications;
+        !is_admitted && main_room(&self.room.name).is_none() && Realm::differ(self.realm(), realm)
+    }
+
     /// Refuses a token of another realm. Only the room can do that: the token may be older than the room.
     pub(super) fn check_realm(&self, claims: &Claims) -> Result<(), JoinError> {
-        // The main room decides for its breakout rooms.
-        if claims.meeting_realm.is_none() || main_room(&self.room.name).is_some() {
+        // Agents and recorders come for the room as it is, whoever has opened it.
+        if permission::is_dependent(claims) {
             return Ok(());
         }
 
@@ -36,7 +43,7 @@ impl RoomState {
         let is_known = self.members.has_identity(identity)
             || self.room.reservations.contains(identity)
             || self.attendances.participants().contains_key(identity);
-        if !is_known && Realm::differ(self.realm(), claims.meeting_realm) {
+        if !is_known && self.excludes(claims.opens_as()) {
             return Err(JoinError::OtherRealm);
         }
         Ok(())

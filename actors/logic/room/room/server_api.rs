@@ -13,11 +13,11 @@ use starling_actor_types::blob::Blob;
 use starling_actor_types::encoding::decode;
 use starling_media_types::codec::Channel;
 use starling_meeting::method::InternalMethod;
-use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::token::Claims;
+use starling_protocol::{ParticipantIdentity, Realm};
 use std::time::Instant;
 
 /// Result of a call in the room.
@@ -187,6 +187,7 @@ impl RoomState {
         }
 
         match call {
+            RoomCall::Create { .. } if self.excludes(Some(Realm::Application)) => return Err(CallRefusal::OtherRealm),
             RoomCall::Create { request, .. } => return Ok(RoomAnswer::of(&self.create(&read(&request)?, now))),
             RoomCall::UpdateMetadata(request) => {
                 return Ok(RoomAnswer::of(&self.update_room_metadata(request.metadata)));

@@ -63,10 +63,10 @@ impl KeptValues {
         });
     }
 
-    /// The mutes that a participant's next session has to repeat.
-    pub(crate) fn mutes_of(&self, identity: &ParticipantIdentity) -> BTreeSet<TrackLabel> {
-        let values = self.0.iter().find(|values| values.identity == *identity);
-        values.map(|values| values.unconfirmed_mutes.clone()).unwrap_or_default()
+    /// Removes the mutes that a participant's next session has to repeat, and returns them.
+    pub(crate) fn take_mutes(&mut self, identity: &ParticipantIdentity) -> BTreeSet<TrackLabel> {
+        let values = self.0.iter_mut().find(|values| values.identity == *identity);
+        values.map(|values| std::mem::take(&mut values.unconfirmed_mutes)).unwrap_or_default()
     }
 
     fn take(&mut self, identity: &str) -> Option<OmittedValues> {

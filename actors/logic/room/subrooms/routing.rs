@@ -1,11 +1,13 @@
 //! The way of a join into a large room: the root decides, and sends the signal node to a subroom with a ticket.
 
+use crate::continuity::document::TrackLabel;
 use crate::continuity::position::Cursor;
 use crate::error::JoinError;
 use serde::{Deserialize, Serialize};
 use starling_cluster_types::View;
 use starling_cluster_types::member::{Member, MemberId, NodeId};
 use starling_protocol::RoomName;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Round trip to a signal node in another region from which its clients get a subroom there. Nearer regions, such as the zones of
@@ -51,6 +53,9 @@ pub struct Ticket {
     /// The end of the root's messages, which the subroom may not have yet.
     #[serde(skip_serializing_if = "Cursor::is_empty")]
     pub cursor: Cursor,
+    /// Tracks of a lost session that stay muted.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub mutes: BTreeSet<TrackLabel>,
 }
 
 /// The host's node and the cluster at the time of a join.

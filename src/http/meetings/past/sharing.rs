@@ -4,7 +4,7 @@ use super::bodies::{ShareRequest, SharedLink};
 use super::sessions::Archive;
 use crate::audit::AuditAction;
 use crate::http::json_body::read_json;
-use crate::http::meetings::authors::Authors;
+use crate::http::meetings::authors::entitled_authors;
 use crate::http::meetings::ownership::{LoggedIn, own_meeting};
 use crate::http::meetings::refusal::MeetingRefusal;
 use crate::http::meetings::settings::require_upgraded;
@@ -103,7 +103,7 @@ pub(super) async fn share_of_link(
 
 /// The share of a page, unless its author has lost the right to it, for example by a removal from `meetings.users`.
 pub(super) fn valid_share(state: &HttpState, meeting: &StoredMeeting, id: &str) -> Option<Share> {
-    let is_entitled = |author: u64| Authors::of(state, &meeting.room).entitled.contains(&Alias::from(author));
+    let is_entitled = |author: u64| entitled_authors(state, &meeting.room).contains(&Alias::from(author));
     meeting.share(id).filter(|share| share.author.is_none_or(is_entitled))
 }
 

@@ -2,7 +2,7 @@
 
 use super::state::EMPTY_SUBROOM_KEPT;
 use crate::client::Join;
-use crate::continuity::document::Listing;
+use crate::continuity::document::{Listing, TrackLabel};
 use crate::room::RoomState;
 use crate::state::member::Member;
 use crate::subrooms::wire::{Command, Item};
@@ -35,7 +35,18 @@ impl RoomState {
             self.share_departure(&member.info.sid, home, reason);
         }
         if home.is_some() && self.has_subrooms() {
-            self.room.omitted_values.keep(&member.info, &Claims::default(), self.calendar.unix_ms(now));
+            let now_ms = self.calendar.unix_ms(now);
+            self.room.omitted_values.keep(&member.info, &Claims::default(), now_ms);
+
+            // The client may return to another part. Only its own knows which mutes it has confirmed, so all of them stay.
+            if reason != DisconnectReason::ClientInitiated {
+                let muted = member.tracks().values().map(|track| &track.facts.info).filter(|track| track.muted);
+                self.room.omitted_values.keep_mutes(
+                    &member.info.identity,
+                    &muted.map(TrackLabel::of).collect(),
+                    now_ms,
+                );
+            }
         }
     }
 

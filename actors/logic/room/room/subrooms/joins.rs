@@ -75,7 +75,8 @@ impl RoomState {
         let participants = self.counted.0 + usize::from(takes_place && !join.claims.video.hidden);
         let returns = self.may_have_events_elsewhere(join);
         let cursor = self.log.end();
-        let ticket = Ticket { waits, participants, returns, cursor, ..self.ticket(&id) };
+        let mutes = self.room.omitted_values.take_mutes(identity);
+        let ticket = Ticket { waits, participants, returns, cursor, mutes, ..self.ticket(&id) };
 
         self.end_reservation(identity);
         let admission = Admission { subroom: id, takes_place, until: now + ADMISSION_KEPT };

@@ -45,6 +45,13 @@ fn overflowing(identity: &str) -> Join {
     join
 }
 
+fn microphone(sid: &str, key: u64) -> TrackFacts {
+    let source = lk::TrackSource::Microphone as i32;
+    let info = lk::TrackInfo { sid: format!("TR_{key}"), source, ..Default::default() };
+    let codecs = vec![(Codec::Opus, String::new())];
+    TrackFacts { key: TrackKey(key), kind: Kind::Audio, publisher_sid: sid.into(), info, codecs }
+}
+
 fn resuming(identity: &str, sid: &str) -> Join {
     let mut join = join("room", identity);
     join.parameters.reconnect = true;
@@ -96,11 +103,7 @@ impl Host {
     }
 
     fn open_microphone(&mut self, sid: &str, key: u64) {
-        let source = lk::TrackSource::Microphone as i32;
-        let info = lk::TrackInfo { sid: format!("TR_{key}"), source, ..Default::default() };
-        let codecs = vec![(Codec::Opus, String::new())];
-        let facts = TrackFacts { key: TrackKey(key), kind: Kind::Audio, publisher_sid: sid.into(), info, codecs };
-        self.endpoint(sid, FromEndpoint::TrackChanged(Box::new(facts)));
+        self.endpoint(sid, FromEndpoint::TrackChanged(Box::new(microphone(sid, key))));
     }
 
     /// Whether the last message to a session about a track subscribes it.

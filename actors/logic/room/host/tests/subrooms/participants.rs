@@ -52,6 +52,25 @@ fn speaker_of_a_subroom_displaces_a_silent_microphone_in_all_parts() {
 }
 
 #[test]
+fn muted_track_of_a_lost_session_is_in_the_next_ticket_only() {
+    use lk::DisconnectReason::{ClientInitiated, ConnectionTimeout};
+
+    for (reason, kept) in [(ConnectionTimeout, 1), (ClientInitiated, 0)] {
+        let mut parts = Parts::new();
+        let sid = parts.join_subroom("cy");
+        let mut facts = microphone(&sid, 1);
+        facts.info.muted = true;
+        parts.subroom.endpoint(&sid, FromEndpoint::TrackChanged(Box::new(facts)));
+        parts.pass(Duration::from_secs(1));
+        parts.subroom.endpoint(&sid, FromEndpoint::Left { reason });
+        parts.pass(Duration::from_secs(1));
+
+        assert_eq!(parts.root.ticket(overflowing("cy")).mutes.len(), kept);
+        assert_eq!(parts.root.ticket(overflowing("cy")).mutes.len(), 0);
+    }
+}
+
+#[test]
 fn call_about_a_participant_with_a_ticket_is_not_refused() {
     let mut parts = Parts::new();
     let ticket = parts.root.ticket(overflowing("cy"));
