@@ -239,7 +239,11 @@ def test_offboarding_outlives_an_absent_node_a_restart_and_an_older_backup(tmp_p
         three.kill()
         cluster.await_all()
 
-        for words, text in [(("adda", "--to", "bob"), "no such user"), (("ada", "--to", "bobby"), "no such user"), (("ada",), "name their new owner")]:
+        for words, text in [
+            (("adda", "--to", "bob"), "no such user"),
+            (("ada", "--to", "bobby"), "no such user"),
+            (("ada",), "name their new owner"),
+        ]:
             refused = command(one, "user", "offboard", *words)
             assert refused.returncode == 1 and text in refused.stderr, refused
         guarded, link = cem.ask(one, "POST", "meetings", title="Guarded", entry="waiting")["path"].split("/")[2:]

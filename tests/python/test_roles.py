@@ -14,7 +14,7 @@ import jitsi
 import pytest
 from agent_worker import Worker
 from bigbluebutton import FLAGS, Application, ask_room
-from node import BINARY, KEY, ROOT, SECRET, Node, admin_token, claims, server_token, sign, token
+from node import BINARY, ROOT, Node, admin_token, claims, server_token, sign, token
 from released import releases_with
 from role_table import LINKS_OF_FORMER_OWNER, TABLE, Row
 from signal_client import Session, join_path
