@@ -1,4 +1,4 @@
-// The meeting page in a frame of another site: the example of docs/embedding.md, with a second participant.
+// The meeting page in a frame of another site: the example of docs/meeting-api.md, with a second participant.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import http from 'node:http';
@@ -6,7 +6,7 @@ import path from 'node:path';
 import { until } from '../lib/check.mjs';
 import { inMeeting, onThreeNodes } from '../lib/meeting.mjs';
 
-const DOCS = path.resolve(import.meta.dirname, '../../../docs/embedding.md');
+const DOCS = path.resolve(import.meta.dirname, '../../../docs/meeting-api.md');
 
 /** Collects the events from the start: a listener that the story adds after the page has loaded would miss the first ones. */
 const COLLECT = `
