@@ -1,4 +1,4 @@
-"""The commands of docs/production.md lead from empty machines to a meeting; needs root."""
+"""The commands of docs/install.md lead from empty machines to a meeting; needs root."""
 
 import contextlib
 import os
@@ -21,7 +21,7 @@ from node import BINARY, ROOT
 pytestmark = pytest.mark.machine
 
 
-PAGE = ROOT / "docs/production.md"
+PAGE = ROOT / "docs/install.md"
 NET = "198.51.100"
 DOMAIN = "meet.example.org"
 MACHINES = 3
@@ -110,7 +110,7 @@ def play(machines: list[Machine], script: str) -> list[str]:
 def set_up(machines: list[Machine], internet: Internet) -> list[str]:
     """Runs the blocks of the first section; returns the links to the meeting."""
     token = ""
-    for script in blocks("Set up"):
+    for script in blocks("Setting up a site"):
         outputs = play(machines, script.replace("TOKEN", token))
         if "setup" in script:
             assert not (found := [line for output in outputs for line in output.splitlines() if "PROBLEM" in line]), found
@@ -178,7 +178,7 @@ def test_commands_of_the_page_operate_the_cluster(world, tmp_path):
     assert f"PROBLEM  {machines[1].address} does not answer at UDP port 7882: audio and video have to use port 443" in problem, problem
 
     build_package(tmp_path / "new", "2")
-    for script in blocks("Run"):
+    for script in blocks("Enabling metrics") + blocks("Upgrading") + blocks("Backing up and replacing machines"):
         if "apt install" in script:
             for machine in machines:
                 machine.run(f"rm *.deb && ln -s {tmp_path}/new/*.deb .")
