@@ -3,7 +3,7 @@
 # the errors and warnings of a file.
 #
 # Command-line flags override this file, and this file overrides environment variables. Every setting has a variable:
-# rtc.tcp_port is LIVEKIT_RTC_TCP_PORT. docs/configuration.md describes variables, durations and limits.
+# rtc.tcp_port is LIVEKIT_RTC_TCP_PORT. docs/configure.md describes variables, durations and limits.
 
 # HTTP and WebSocket port; 0 = chosen by the system.
 port: 7880
@@ -110,14 +110,14 @@ cluster:
   # Silence of a host after which other nodes take over its rooms, 200ms to 2s. A power loss interrupts media for this
   # long. Raise it on all nodes if short pauses of their machines should not move rooms.
   heartbeat_timeout: 300ms
-  # Whether a node that clients cannot use gives up its rooms until it works again; see docs/operating.md.
+  # Whether a node that clients cannot use gives up its rooms until it works again; see docs/operate.md#faults.
   # false = it only reports its fault.
   drain_on_fault: true
   # Codes from the errors with which the node has refused the data_dir or bucket of another cluster, or an outdated data_dir;
-  # see docs/backup.md. Each code works once. Flag: --adopt.
+  # see docs/data.md#backups. Each code works once. Flag: --adopt.
   adopt: []
 
-# How many nodes the cluster wants; see docs/scaling.md. Give all nodes the same policy.
+# How many nodes the cluster wants; see docs/capacity.md#autoscaling. Give all nodes the same policy.
 scaling:
   # Time zone of the schedules, such as Europe/Berlin.
   time_zone: UTC
@@ -222,7 +222,7 @@ room:
   departure_timeout: 20
   # Most participants at a time; 0 = no limit.
   max_participants: 0
-  # Viewers that are listed to other clients; further ones are only counted. 0 = none, for lectures. See docs/large-rooms.md.
+  # Viewers that are listed to other clients; further ones are only counted. 0 = none, for lectures. See docs/capacity.md#large-rooms.
   listed_max: 1000
   # Microphones that automatic subscription covers: those that spoke or were unmuted last. 0 = all.
   microphones_max: 100
@@ -497,7 +497,7 @@ meetings:
     # provider needs `domains` or `groups`.
     domains: []
     # `domains` also accepts addresses that the provider has not verified, as authentik needs, and personal accounts at Google and
-    # Microsoft. See docs/meetings.md#providers before setting it.
+    # Microsoft. See docs/logins.md#providers before setting it.
     trust_email: false
     # Only users with one of these groups in the claim `groups`; empty = all.
     groups: []

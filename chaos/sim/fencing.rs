@@ -1,4 +1,4 @@
-//! A model of the fencing of SRTP indices (`docs/design/session-checkpoints.md`). Each of four nodes may take over a
+//! A model of the fencing of SRTP indices (`docs/design/continuity.md#checkpoints`). Each of four nodes may take over a
 //! room's connections from their host, which is frozen, disconnected, killed or drained, or only suspected. No index
 //! may encrypt two packets.
 

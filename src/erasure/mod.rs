@@ -1,5 +1,5 @@
 //! The part of an erasure that each node does for itself, also one that was down: it drops the events about the subject, and
-//! removes the bytes of deleted entries. `docs/design/tables.md` explains the steps.
+//! removes the bytes of deleted entries. `docs/design/storage.md#erasures` explains the steps.
 //!
 //! - `subject`: the hashes of an erased meeting or person, and the events that they cover; without I/O
 //! - `table`: the erasures, which every node has

@@ -1,5 +1,5 @@
 //! The self-check: a node that clients cannot use goes out of service, and returns when it works again. See
-//! `docs/design/self-check.md`.
+//! `docs/design/cluster.md#self-check`.
 //!
 //! `monitor` collects the evidence, and `prober` collects it for other nodes. `problems` reports what needs an operator, but keeps
 //! the node in service; `address_watch` notices a new address. All other files are pure.

@@ -12,7 +12,7 @@ from .markdown import code, prose, table
 PREFIX = "/admin/api/v1/"
 INTRODUCTION = f"""## Admin API
 
-Paths begin with `{PREFIX}`. [Administration](../administration.md#commands-and-requests) explains access, and `GET openapi.json` describes every
+Paths begin with `{PREFIX}`. [Administration](../operate.md#commands-and-the-api) explains access, and `GET openapi.json` describes every
 parameter and response. In a path, write a room or participant named `.` or `..` as `$.` or `$..`, because URL libraries remove such segments."""
 
 Json = dict[str, Any]

@@ -10,7 +10,7 @@ from .markdown import code, prose, table
 
 INTRODUCTION = """# Commands
 
-All commands of `starling`, from its `--help`. [Administration](../administration.md#commands-and-requests) explains how they find a node and an API key."""
+All commands of `starling`, from its `--help`. [Administration](../operate.md#commands-and-the-api) explains how they find a node and an API key."""
 # Flags that at least this many commands have in common are described once.
 SHARED_FROM = 3
 

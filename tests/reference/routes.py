@@ -12,7 +12,7 @@ from .markdown import code, prose, table
 INTRODUCTION = """# HTTP routes
 
 Every node serves these routes, the [server API](#server-api) and the [admin API](#admin-api), also below its `path_prefix`. `OPTIONS` is not listed.
-The [`/meet` API](../meet-api.md) has the bodies of the meeting page's requests."""
+The [`/meet` API](../meeting-api.md) has the bodies of the meeting page's requests."""
 MAIN = "HTTP and HTTPS ports"
 # Headings for the routes within `if state.NAME {`, and for those of a function that serves another port.
 CONDITIONS = {"development": "Only in development mode", "test_switches": "Only with `--test-switches`"}

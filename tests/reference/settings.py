@@ -12,7 +12,7 @@ from .markdown import code, prose, table
 
 INTRODUCTION = """# Settings
 
-All settings of a node, from [node.example.yaml](../../node.example.yaml). [Configuration](../configuration.md) explains how to set them in a file, by flags
+All settings of a node, from [node.example.yaml](../../node.example.yaml). [Configuration](../configure.md) explains how to set them in a file, by flags
 and by variables."""
 KEY = re.compile(r"(\w+):(?: +(.+?))?(?: +# (.*))?")
 IGNORED = re.compile(r"^ *# Accepted and ignored:.*\n(?: *#.*\n)*?(?: *# +\w+:(?: \S+)?\n)+", re.MULTILINE)

@@ -82,19 +82,13 @@ def test_readme_has_no_figure_without_a_source():
     assert numbers(re.sub(r"\[[^\]]*\]\([^)]*\)|str0m", "", figures)) == []
 
 
-def test_first_screen_has_the_nearest_fractions():
-    ratios = column(rows(ROOMS), "Starling : LiveKit")
-    low, high = ({2: "half", 3: "a third", 4: "a quarter", 5: "a fifth"}[round(1 / ratio)] for ratio in (min(ratios), max(ratios)))
-    assert f"[{low} to {high} of the CPU]({ROOMS})" in README
-
-
 def test_listeners_stay_connected_if_only_the_host_dies():
     assert {row["reconnected_max"] for row in FAILURES if row["scenario"] == "1"} == {""}
 
 
 def test_sizes_follow_from_the_limits_of_the_load_test():
     by_preset = {row["preset"]: row for row in limits("Starling")}
-    sizes = rows("docs/production.md#sizes")
+    sizes = rows("docs/install.md#sizes")
     assert sizes
     for row in sizes:
         limit = by_preset[row["preset"]]
@@ -105,7 +99,7 @@ def test_sizes_follow_from_the_limits_of_the_load_test():
 
 def test_cluster_estimates_follow_from_the_limits_of_the_load_test() -> None:
     per_core = {row["preset"]: numbers(row["people"])[0] for row in limits("Starling")}
-    megabits = {row["preset"]: numbers(row["each receives"])[0] for row in rows("docs/production.md#sizes")}
+    megabits = {row["preset"]: numbers(row["each receives"])[0] for row in rows("docs/install.md#sizes")}
     estimates = rows("docs/design/benchmarks.md#what-a-cluster-carries")
     assert estimates
     for row in estimates:

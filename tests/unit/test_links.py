@@ -31,7 +31,7 @@ def test_dead_files_and_anchors_are_found():
 |---|---|
 | [h](../README.md#none) | ![i](none.png) |
 """
-    assert dead_links(ROOT / "docs/production.md", text) == ["none.md", "#sizes-2", "../README.md#none", "none.png"]
+    assert dead_links(ROOT / "docs/install.md", text) == ["none.md", "#sizes-2", "../README.md#none", "none.png"]
 
 
 def test_links_and_anchors_exist():

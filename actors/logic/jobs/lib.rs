@@ -1,4 +1,5 @@
-//! Decides which node does a job, such as a telephone call or the composition of a recording. `docs/design/jobs.md` has the rules.
+//! Decides which node does a job, such as a telephone call or the composition of a recording.
+//! `docs/design/cluster.md#jobs` has the rules.
 //!
 //! - [`Reach`], one for each node: which members are lost, whether this node is cut off, and the rank of the members for a job
 //! - [`Jobs`], one for each service: when this node starts, renews, hands over or stops a job

@@ -22,7 +22,7 @@ const PARTICIPANT_CPU_MILLICORES: f64 = 1.0;
 const SUBROOM_PARTICIPANTS_NEW: u32 = 25;
 /// Participants that a subroom is expected to reach.
 const SUBROOM_PARTICIPANTS_FULL: u32 = 250;
-/// Megabits per second of a participant of a subroom, who watches one video in 720p (`docs/production.md`).
+/// Megabits per second of a participant of a subroom, who watches one video in 720p (`docs/install.md#sizes`).
 const VIEWER_EGRESS_MBPS: f64 = 1.9;
 /// Thousandths of a core for that video: 260 packets/s of 4.5 µs.
 const VIEWER_CPU_MILLICORES: f64 = 1.2;

@@ -1,5 +1,5 @@
 //! Placement: the protocol by which nodes agree on the host of each room, as one pure state machine.
-//! `docs/design/placement.md` lists its rules; comments cite them by number.
+//! `docs/design/cluster.md#placement` lists its rules; comments cite them by number.
 //!
 //! The caller passes each [`Input`] with the current time, performs the returned [`Effect`]s in order, and passes
 //! [`Input::Tick`] at [`PlacementCore::next_deadline`]. The core uses no actor, socket or clock.

@@ -1,4 +1,4 @@
-//! Scaling: how many nodes each pool wants, and the steps that take it there. `docs/scaling.md` has the rules.
+//! Scaling: how many nodes each pool wants, and the steps that take it there. `docs/capacity.md#autoscaling` has the rules.
 //!
 //! Every node runs an [`Advisor`] over its view of the cluster. `starling autoscale` runs an [`Autoscaler`] over the
 //! [`Advice`] of some nodes. Both are state machines without sockets, clocks or processes.

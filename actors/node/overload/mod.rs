@@ -1,4 +1,4 @@
-//! Protection of a node from overload (`docs/overload.md`). `governor` reduces video, `admission` holds joins back, `resumes` spreads
+//! Protection of a node from overload (`docs/capacity.md#overload`). `governor` reduces video, `admission` holds joins back, `resumes` spreads
 //! resumes over time, `refusals` slows retries, and `relief` passes rooms to other nodes. These are state machines; `monitor` gives
 //! them measurements, and `entrance` gives them joins.
 

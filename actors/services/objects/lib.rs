@@ -1,5 +1,5 @@
 //! Objects: recordings, chat files and reports. Each is in the bucket or on two nodes, and a table on every node, the catalog, has its
-//! size, its checksum and its copies. `docs/design/object-storage.md` explains the rules.
+//! size, its checksum and its copies. `docs/design/storage.md#objects` explains the rules.
 //!
 //! - `entry` with `sparse`, `catalog`, `keys`: that table, and the names of objects
 //! - `plan`: decides what happens to a copy, without I/O

@@ -1,4 +1,4 @@
-// Shows a meeting in a frame of your page and controls it: docs/embedding.md. A module without dependencies; it also defines
+// Shows a meeting in a frame of your page and controls it: docs/meeting-api.md#embedding. A module without dependencies; it also defines
 // the global `StarlingMeeting`.
 
 const NODE = new URL('..', import.meta.url);

@@ -1,4 +1,4 @@
-//! The promises of `docs/design/jobs.md`, judged by the true state of all nodes.
+//! The promises of `docs/design/cluster.md#jobs`, judged by the true state of all nodes.
 
 use super::service::{ACCOUNT, Record, Service};
 use super::state::{Observations, STEP_MS};

@@ -2,7 +2,7 @@
 replicas: 3
 
 # Sizes each StatefulSet whose roles have a policy in `config.scaling.pools`, by the metric starling_nodes_wanted. Prometheus has to
-# scrape the pods at `config.prometheus.port`. See docs/scaling-platforms.md.
+# scrape the pods at `config.prometheus.port`. See docs/capacity.md#autoscaling.
 autoscaler:
   # hpa: a HorizontalPodAutoscaler, which needs an adapter for external metrics. keda: a ScaledObject. Empty = fixed sizes.
   kind: ""

@@ -1,4 +1,4 @@
-//! Tests of the rules in `docs/design/placement.md`, named by the number of the rule.
+//! Tests of the rules in `docs/design/cluster.md#placement`, named by the number of the rule.
 
 use crate::tests::{TestNode, member, room_of, sent};
 use crate::{

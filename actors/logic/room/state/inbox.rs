@@ -1,4 +1,4 @@
-//! The reliable messages that a session is owed. `docs/design/reliable-messages.md` explains the rule.
+//! The reliable messages that a session is owed. `docs/design/continuity.md#reliable-messages` explains the rule.
 
 use crate::continuity::document::{RELIABLE_CACHE_MESSAGES, RELIABLE_TAIL_AGE};
 use crate::continuity::position::Cursor;

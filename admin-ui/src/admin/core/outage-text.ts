@@ -77,7 +77,7 @@ export interface Situation {
   hasFault: boolean;
 }
 
-/** Advice from docs/operating.md, docs/failures.md and docs/storage.md. Backticks enclose commands. */
+/** Advice from docs/operate.md, docs/failures.md and docs/data.md#storage. Backticks enclose commands. */
 export function nextSteps(outage: Outage, situation: Situation): string[] {
   const steps = stepsForNode(outage, situation);
   if (missingParticipants(outage) > 0) {

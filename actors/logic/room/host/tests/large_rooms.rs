@@ -69,7 +69,10 @@ fn attendance_of_thousands_is_complete_and_recorded_in_turns() {
     host.pass(Duration::from_secs(10));
     assert_eq!(recorded(&host), 2_100);
     let fitting = BODY_BYTES_MAX / (document_bytes(&host) / 2_100);
-    assert!(fitting > 5_000, "docs/large-rooms.md states this size, but only {fitting} listeners fit into a message");
+    assert!(
+        fitting > 5_000,
+        "docs/capacity.md#large-rooms states this size, but only {fitting} listeners fit into a message"
+    );
 }
 
 #[test]
