@@ -11,6 +11,7 @@ from debian_system import DebianSystem
 from netns import Namespaces, need
 from node import BINARY, KEY, ROOT, SECRET, ExternalNode, cluster_key, token
 from participant import Participant, until
+from released import releases_with
 
 from cluster import serving
 
@@ -32,10 +33,10 @@ cluster:
 """
 
 
-def build(folder: Path, version: str) -> Path:
-    """Package of the tested binary with a higher version for each build."""
+def build(folder: Path, version: str, binary: str | Path = BINARY) -> Path:
+    """Package of a binary with a higher version for each build."""
     environment = {**os.environ, "DPKG_DEB_COMPRESSOR_TYPE": "none", "STARLING_BUILD": version}
-    subprocess.run([ROOT / "deploy/debian/build", BINARY, folder], env=environment, check=True, capture_output=True)
+    subprocess.run([ROOT / "deploy/debian/build", binary, folder], env=environment, check=True, capture_output=True)
     return next(folder.glob(f"*+{version}_*.deb"))
 
 
@@ -64,8 +65,10 @@ def machines():
 
 
 @pytest.mark.timeout(900)
-async def test_upgrade_by_apt_drops_no_participant(machines, tmp_path):
-    old, new = build(tmp_path, "1"), build(tmp_path, "2")
+@pytest.mark.parametrize("release", [pytest.param(None, id="this version"), *releases_with("starling.xz")])
+async def test_upgrade_by_apt_drops_no_participant(machines, release, tmp_path):
+    old = build(tmp_path, "1", release.binary() if release else BINARY)
+    new = build(tmp_path, "2")
     key_line = next(line for line in cluster_key().splitlines() if line and not line.startswith("#"))
     names = [f"node{number}" for number in range(NODES)]
     for name, machine in zip(names, machines, strict=True):
@@ -74,6 +77,7 @@ async def test_upgrade_by_apt_drops_no_participant(machines, tmp_path):
         seeds = ", ".join(f'"{each.address}:7946"' for each in machines)
         configuration.write_text(CONFIGURATION.format(key=KEY, secret=SECRET, name=name, cluster_key=key_line, seeds=seeds))
         configuration.chmod(0o600)
+        machine.path("/etc/starling/environment").write_text("STARLING_TEST_SECRETS=1\n")
         await asyncio.to_thread(machine.install, old)
     nodes = [ExternalNode(f"http://{machine.address}:7880") for machine in machines]
     await until("the nodes see each other", lambda: all(serving(node) == set(names) for node in nodes), JOIN_S)
