@@ -6,10 +6,10 @@
 //! | plain, from a host or an application | it expires, or the meeting's owner stops sharing |
 //! | of a user, made as a host | the same, or the user loses the rights to the meeting |
 //! | of a past meeting's page | the owner stops sharing that page |
-//! | of the owner | a day has passed, or the owner stops sharing any page of the meeting |
+//! | of the owner | a day has passed, the owner stops sharing any page of the meeting, or a co-owner leaves |
 
 use super::clock;
-use super::meetings::authors::entitled_authors;
+use super::meetings::authors::{entitled_authors, is_valid_share};
 use super::recording_link::{self, RECORDING_LINKS, SAME_LINK_S, short_expiry};
 use super::refusal::Refusal;
 use super::state::HttpState;
@@ -40,13 +40,15 @@ pub(super) fn is_link(state: &HttpState, link: &str, subject: &str) -> bool {
     recording_link::is_valid(link, subject, &derive_all(&state.keys.get(), RECORDING_LINKS), clock::now_s())
 }
 
-pub(super) fn for_owner(id: &str, meeting: &StoredMeeting) -> String {
-    format!("{id} owner {} {}", meeting.created_ms(), meeting.last_unshared_ms())
+/// The owner and the co-owners get the same links. These change when one of them is removed from `meetings.users`.
+pub(super) fn for_owner(state: &HttpState, id: &str, meeting: &StoredMeeting) -> String {
+    let removed: String = meeting.holder_names().filter(|name| state.meetings.is_removed_user(name)).collect();
+    format!("{id} owner {} {}{removed}", meeting.created_ms(), meeting.last_unshared_ms())
 }
 
 /// The owner's link to a recording. Only a link with an author leads to one that is not in the catalog yet.
 pub(super) fn owner_link(state: &HttpState, id: &str, meeting: &StoredMeeting) -> Result<String, Refusal> {
-    let subject = for_owner(id, meeting);
+    let subject = for_owner(state, id, meeting);
     if state.services()?.rooms.node().is_some_and(|node| node.objects().entry(id).is_some()) {
         return short_link(state, &subject);
     }
@@ -83,7 +85,8 @@ async fn is_signed_for(state: &HttpState, link: &str, id: &str) -> Result<bool, 
     let Some(room) = node.objects().entry(id).map(|entry| entry.about.room) else { return Ok(false) };
     let room = main_room_or_self(&room);
     let Some(meeting) = state.stored_meetings().await?.get(&room) else { return Ok(false) };
-    let mut subjects = meeting.shares().map(|share| for_page(id, share)).chain([for_owner(id, &meeting)]);
+    let shares = meeting.shares().filter(|share| is_valid_share(state, &meeting, share));
+    let mut subjects = shares.map(|share| for_page(id, share)).chain([for_owner(state, id, &meeting)]);
     Ok(subjects.any(|subject| is_link(state, link, &subject)))
 }
 
@@ -100,7 +103,7 @@ async fn has_entitled_author(state: &HttpState, link: &str, id: &str) -> Result<
     let meeting = state.stored_meetings().await?.get(&room);
 
     let mut authors = entitled_authors(state, &room);
-    authors.extend(meeting.map(|meeting| Alias::of(&for_owner(id, &meeting))));
+    authors.extend(meeting.map(|meeting| Alias::of(&for_owner(state, id, &meeting))));
     Ok(authors.iter().any(|author| recording_link::is_by(link, id, *author, &keys, now_s)))
 }
 

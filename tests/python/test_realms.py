@@ -7,6 +7,7 @@ import pytest
 from bigbluebutton import ask_room
 from node import Node, server_token, token
 from signal_client import Session
+from test_erasure import whip_status
 from test_meetings import join, new_link
 from test_owners import Colleague, close, with_staff
 from test_persons import refusal
@@ -84,9 +85,31 @@ def test_guest_returns_from_a_breakout_room_to_a_users_meeting(production):
         with Session(node, host), Session(node, join(node, link_of(node, host, "team"))[1]["token"]) as guest:
             ask_room(node, host, "breakouts/open", id="1", rooms=["Red"], places={guest.join.participant.identity: 1})
             with Session(node, guest.receive("room_moved").room_moved.token) as away:
+                assert refusal(node, token("team/breakout-1", "doctor"))[0] == 403
                 ask_room(node, host, "breakouts/close")
                 with Session(node, away.receive("room_moved", 90).room_moved.token) as back:
                     assert back.join.room.sid == guest.join.room.sid
+
+
+@pytest.mark.gate
+def test_stream_key_of_a_host_opens_only_that_users_room(production):
+    with Node(with_staff()) as node:
+        ada = Colleague(node, "ada")
+        with Session(node, host := ada.token(node, "team")) as session:
+            request = {"input_type": "WHIP_INPUT", "name": "OBS", "room_name": "team", "participant_identity": "obs"}
+            key = json.loads(post(node, "/twirp/livekit.Ingress/CreateIngress", host, request)[1])["stream_key"]
+            assert whip_status(node, key) == 201
+            assert twirp(node, "DeleteRoom", server_token(roomCreate=True), room="team") == 200
+            session.receive("leave")
+
+        until("the room has ended", lambda: "team" not in rooms(node))
+        with Session(node, token("team", "patient")):
+            assert whip_status(node, key) == 403
+            assert twirp(node, "DeleteRoom", server_token(roomCreate=True), room="team") == 200
+
+        until("the application's room has ended", lambda: "team" not in rooms(node))
+        assert whip_status(node, key) == 201
+        assert (ada.role(node, "team"), refusal(node, token("team", "doctor"))[0]) == ("host", 403)
 
 
 @pytest.mark.gate

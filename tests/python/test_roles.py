@@ -4,6 +4,7 @@ import itertools
 import json
 import os
 import re
+import signal
 import subprocess
 import time
 from contextlib import ExitStack
@@ -310,6 +311,28 @@ def test_every_installation_gives_each_caller_only_its_rights(production, source
         found += differences_after(school.name_co_owners, school.log_in("cem"), "colleague", "removed co-owner")
         found += differences_after(lambda: operate(node, "users/ada/offboard", to="dan"), school.owner, "stranger", "offboarded owner")
         assert not found, "\n".join(found)
+
+
+def test_links_of_a_user_end_with_a_removal_from_the_configuration(production, tmp_path):
+    file = tmp_path / "node.yaml"
+    password_hash = hash_of("correct horse")
+
+    def write(*names: str) -> None:
+        users = [{"name": name, "password_hash": password_hash} for name in names]
+        file.write_text(json.dumps({"meetings": {"access": "link", "users": users}}))
+        file.chmod(0o600)
+
+    write("ada", "cem")
+    with Node(("--config", str(file), "--data-dir", str(tmp_path / "data"))) as node, ExitStack() as stack:
+        school = School(SimpleNamespace(nodes={"one": node}), stack)
+        school.begin()
+        school.name_co_owners("cem")
+        links = school.links_by(school.log_in("cem"))
+        assert school.working(links) == dict.fromkeys(LINKS_OF_FORMER_OWNER, True)
+
+        write("ada")
+        node.process.send_signal(signal.SIGHUP)
+        until("the links have ended", lambda: school.working(links) == LINKS_OF_FORMER_OWNER)
 
 
 def test_users_of_jitsi_and_bigbluebutton_have_the_rights_of_their_roles(production):

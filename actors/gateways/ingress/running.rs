@@ -7,7 +7,7 @@ use starling_jobs::Jobs;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::ingress_state::Status;
 use starling_protocol::token::{Claims, VideoGrants};
-use starling_protocol::{ParticipantIdentity, RoomName};
+use starling_protocol::{ParticipantIdentity, Realm, RoomName};
 use starling_room_logic::permission::{into_grants, may_publish};
 use starling_runtime::clock;
 use starling_runtime::ids::Ids;
@@ -34,6 +34,7 @@ pub(crate) struct Running {
     pub(crate) service: Arc<Ingress>,
     /// The settings at its start.
     pub(crate) info: lk::IngressInfo,
+    realm: Option<Realm>,
     pub(crate) state: lk::IngressState,
     changes: watch::Receiver<()>,
     /// The participant as the room has last described it, with the changes of the server API.
@@ -64,7 +65,10 @@ impl Ingress {
         let resource_id = Ids::random().sid("RS_");
         let state = lk::IngressState { status, resource_id, started_at: now_ns(), ..Default::default() };
         self.set_state(&info.ingress_id, state.clone()).await;
-        Ok(Running { service: Arc::clone(self), info, state, changes: self.registry.changes(), participant: None })
+
+        let realm = self.registry.table().get(&info.ingress_id).and_then(|entry| entry.realm);
+        let changes = self.registry.changes();
+        Ok(Running { service: Arc::clone(self), info, realm, state, changes, participant: None })
     }
 
     async fn set_state(&self, id: &str, state: lk::IngressState) {
@@ -128,6 +132,7 @@ impl Running {
             name: info.participant_name.clone(),
             metadata: info.participant_metadata.clone(),
             kind: "ingress".into(),
+            meeting_realm: self.realm,
             attributes: [("ingress.ingressID".to_owned(), info.ingress_id.clone())].into(),
             iat: Some(now_s),
             exp: now_s + CLAIMS_S,

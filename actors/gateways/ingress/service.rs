@@ -11,9 +11,9 @@ use starling_cluster::messaging::Unreadable;
 use starling_jobs::Jobs;
 use starling_jobs::policy::INGRESSES;
 use starling_node::{ParticipantKey, Rooms};
-use starling_protocol::RoomName;
 use starling_protocol::limits::Limits;
 use starling_protocol::livekit as lk;
+use starling_protocol::{Realm, RoomName};
 use starling_room_logic::PendingWebhook;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
@@ -148,13 +148,14 @@ impl Ingress {
         self.registry.table().get(id).cloned().ok_or(IngressError::Unknown)
     }
 
-    /// Creates an ingress.
+    /// Creates an ingress. With a realm, its sender enters only rooms of that realm.
     ///
     /// # Errors
     /// [`IngressError`] for a wrong request, beyond the limits, and if the storage fails.
     pub async fn create(
         &self,
         request: lk::CreateIngressRequest,
+        realm: Option<Realm>,
         limits: &Limits,
     ) -> Result<lk::IngressInfo, IngressError> {
         let info = request::create(request, &mut Ids::random(), limits)?;
@@ -168,7 +169,7 @@ impl Ingress {
             return Err(IngressError::TooMany { what: "ingresses of one room", limit: OF_ONE_ROOM_MAX });
         }
 
-        let entry = Entry { id: info.ingress_id.clone(), ..Entry::default() };
+        let entry = Entry { id: info.ingress_id.clone(), realm, ..Entry::default() };
         if let Err(error) = self.change(entry.clone(), Some(info)).await {
             // The caller never learns of its key.
             self.registry.publish(Entry { version: next_version(entry.version), ..entry }).await;
@@ -188,7 +189,12 @@ impl Ingress {
         limits: &Limits,
     ) -> Result<lk::IngressInfo, IngressError> {
         let id = request.ingress_id.clone();
-        let entry = self.entry(&request.ingress_id).await?;
+        let mut entry = self.entry(&request.ingress_id).await?;
+        // Only an application can give an ingress a room.
+        if !request.room_name.is_empty() {
+            entry.realm = None;
+        }
+
         let info = request::update(entry.info.clone().ok_or(IngressError::Unknown)?, request, limits)?;
         self.change(entry, Some(info)).await?;
         self.find(&id).await

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::Topic;
 use starling_jobs::{Job, Owner};
+use starling_protocol::Realm;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::ingress_state::Status;
 use starling_tables::{Table as _, Version, all_but_latest};
@@ -27,6 +28,9 @@ pub(crate) struct Entry {
     pub(crate) version: Version,
     /// `None` once it is deleted.
     pub(crate) info: Option<lk::IngressInfo>,
+    /// The realm of the host who has created the key of *Stream from OBS*.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) realm: Option<Realm>,
     pub(crate) state_version: Version,
     pub(crate) state: lk::IngressState,
     /// The node to which its sender is connected, or was last.
@@ -112,6 +116,7 @@ impl starling_tables::Table for Table {
         if rank(known) < rank(&entry) {
             known.version = entry.version;
             known.info = entry.info;
+            known.realm = entry.realm;
         }
 
         if known.state_version < entry.state_version {
@@ -143,6 +148,7 @@ mod tests {
         let entry = |id: &str, version, name: Option<&str>, state_version| Entry {
             id: id.into(),
             version: (version, 0),
+            realm: None,
             info: name.map(|name| lk::IngressInfo {
                 name: name.into(),
                 stream_key: format!("key-{id}"),

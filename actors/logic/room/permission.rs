@@ -138,7 +138,7 @@ pub(crate) fn kind(claims: &Claims) -> Kind {
 
 /// Whether the participant is an agent or a recorder. Such participants neither keep a room open nor count for its
 /// limit.
-pub(crate) fn is_dependent(claims: &Claims) -> bool {
+pub fn is_dependent(claims: &Claims) -> bool {
     claims.video.agent || claims.video.recorder || matches!(kind(claims), Kind::Agent | Kind::Egress)
 }
 

@@ -211,8 +211,10 @@ fn is_configured(state: &HttpState, account: &str) -> bool {
 }
 
 fn remaining_access(account: &str, request: &OffboardingRequest) -> Vec<String> {
-    let mut remaining =
-        vec!["guest links and PINs that the user has: `starling meeting withdraw ROOM` ends them".to_owned()];
+    let mut remaining = vec![
+        "guest links and PINs that the user has: `starling meeting withdraw ROOM` ends them".to_owned(),
+        "stream keys that the user has seen: a host replaces them with *Reset key*".to_owned(),
+    ];
     if account.starts_with("openid:") && request.email.is_none() {
         remaining.push("meetings that name the user as a co-owner by address: repeat with the email address".into());
     }

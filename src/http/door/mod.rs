@@ -18,12 +18,14 @@ use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Uri, header};
 use former_co_owners::is_token_of_former;
-use standing::standing_of;
+use standing::{running_meeting, standing_of};
 use starling_access::{Action, Caller, Denial, Object};
 use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_meeting::breakouts::{main_room, main_room_or_self};
+use starling_protocol::Realm;
 use starling_protocol::token::{self, Claims};
 use starling_room_logic::JoinError;
+use starling_room_logic::permission::is_dependent;
 use starling_runtime::clock;
 use std::marker::PhantomData;
 use std::net::{IpAddr, SocketAddr};
@@ -124,10 +126,30 @@ async fn identify(state: &HttpState, claims: Claims, action: Action) -> Result<C
         caller.check_realm()?;
     }
 
+    if matches!(action, Action::Join | Action::PublishByWhip | Action::WatchByWhep) {
+        check_breakout_room(state, &caller.claims).await?;
+    }
+
     if has_lost_author {
         caller.end_host_role();
     }
     Ok(caller)
+}
+
+/// Keeps applications out of the breakout rooms of a meeting that excludes them. Only its main room has the realm.
+async fn check_breakout_room(state: &HttpState, claims: &Claims) -> Result<(), Refusal> {
+    let Some((main, _)) = main_room(&claims.video.room) else { return Ok(()) };
+    let realm = claims.opens_as();
+    let is_admitted = state.meetings.config.admit_applications || state.is_open_to_all();
+    if realm != Some(Realm::Application) || is_admitted || is_dependent(claims) {
+        return Ok(());
+    }
+
+    let running = running_meeting(state, &main).await?;
+    if Realm::differ(running.and_then(|running| running.realm), realm) {
+        return Err(JoinError::OtherRealm.into());
+    }
+    Ok(())
 }
 
 fn is_revoked(state: &HttpState, claims: &Claims) -> Result<bool, Refusal> {

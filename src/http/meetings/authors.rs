@@ -9,7 +9,7 @@ use starling_access::Alias;
 use starling_meeting::breakouts::main_room_or_self;
 use starling_protocol::RoomName;
 use starling_protocol::token::Claims;
-use starling_stored_meetings::StoredMeeting;
+use starling_stored_meetings::{Share, StoredMeeting};
 use std::collections::BTreeSet;
 
 /// The users who are hosts of a room by their login.
@@ -34,6 +34,11 @@ pub(super) fn possible_authors(state: &HttpState, room: &RoomName) -> BTreeSet<A
         authors.extend(meeting.accounts());
     }
     authors
+}
+
+/// Whether a shared page counts: its author must not have lost the right to it, for example by a removal from `meetings.users`.
+pub(crate) fn is_valid_share(state: &HttpState, meeting: &StoredMeeting, share: &Share) -> bool {
+    share.author.is_none_or(|author| entitled_authors(state, &meeting.room).contains(&Alias::from(author)))
 }
 
 fn configured_users(state: &HttpState) -> BTreeSet<Alias> {

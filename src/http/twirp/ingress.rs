@@ -41,7 +41,8 @@ pub(super) async fn serve(
                 ));
             }
 
-            let info = ingress.create(request, &limits).await?;
+            let realm = if caller.has_meeting_role() { caller.claims.opens_as() } else { None };
+            let info = ingress.create(request, realm, &limits).await?;
             audit(state, caller, AuditAction::LinkCreated, &info);
             info
         }

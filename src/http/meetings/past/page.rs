@@ -200,7 +200,7 @@ async fn recordings(
         let link = match share {
             Some(share) if breakout > 0 && !share.is_complete => continue,
             Some(share) => lasting_link(state, &for_page(id, share))?,
-            None => short_link(state, &for_owner(id, meeting))?,
+            None => short_link(state, &for_owner(state, id, meeting))?,
         };
 
         // These links need the recording's entry in the catalog.

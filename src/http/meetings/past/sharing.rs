@@ -4,7 +4,7 @@ use super::bodies::{ShareRequest, SharedLink};
 use super::sessions::Archive;
 use crate::audit::AuditAction;
 use crate::http::json_body::read_json;
-use crate::http::meetings::authors::entitled_authors;
+use crate::http::meetings::authors::is_valid_share;
 use crate::http::meetings::ownership::{LoggedIn, own_meeting};
 use crate::http::meetings::refusal::MeetingRefusal;
 use crate::http::meetings::settings::require_upgraded;
@@ -19,7 +19,7 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde_json::json;
-use starling_access::{Alias, OwnerAction};
+use starling_access::OwnerAction;
 use starling_protocol::RoomName;
 use starling_stored_meetings::{Share, StoredMeeting};
 use std::sync::Arc;
@@ -101,10 +101,8 @@ pub(super) async fn share_of_link(
     meeting.zip(share).ok_or(Refusal::Unknown("past meeting"))
 }
 
-/// The share of a page, unless its author has lost the right to it, for example by a removal from `meetings.users`.
 pub(super) fn valid_share(state: &HttpState, meeting: &StoredMeeting, id: &str) -> Option<Share> {
-    let is_entitled = |author: u64| entitled_authors(state, &meeting.room).contains(&Alias::from(author));
-    meeting.share(id).filter(|share| share.author.is_none_or(is_entitled))
+    meeting.share(id).filter(|share| is_valid_share(state, meeting, share))
 }
 
 fn subject(id: &str, share: Share) -> String {
