@@ -131,6 +131,14 @@ def test_probe_of_a_real_server_has_the_same_result_at_each_start(store, verdict
 
 
 @pytest.mark.gate
+def test_first_start_marks_the_bucket_once(store):
+    with node_with(*store.args):
+        assert [it for it in store.server.requests if it.startswith("PUT") and it.endswith("/cluster.json")] == [
+            f"PUT /{store.bucket}/live/cluster.json"
+        ]
+
+
+@pytest.mark.gate
 def test_withdrawal_is_acknowledged_only_when_it_is_stored(store):
     with node_with(*store.args, *LINKS) as node:
         link = new_link(node, "board")

@@ -14,6 +14,7 @@ use serde_json::json;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use tokio::sync::RwLock;
 
 /// The object with the marks of the cluster.
 const MARKER: &str = "cluster.json";
@@ -81,11 +82,14 @@ struct Shared {
     /// The last marker that was read allows this node's operations.
     is_own: AtomicBool,
     has_failed_write: AtomicBool,
+    /// All first operations of a node claim the bucket at once. Some services fail a read that overlaps a write of the same object.
+    marker: RwLock<()>,
 }
 
 impl OwnedBucket {
     pub(crate) fn new(bucket: Store, claimant: Claimant) -> Self {
-        Self(Arc::new(Shared { bucket, claimant, is_own: false.into(), has_failed_write: false.into() }))
+        let marker = RwLock::default();
+        Self(Arc::new(Shared { bucket, claimant, is_own: false.into(), has_failed_write: false.into(), marker }))
     }
 
     /// Reads the marker again, and tries a write if one has failed.
@@ -99,10 +103,23 @@ impl OwnedBucket {
     }
 
     async fn claim(&self) -> Result<(), BucketError> {
-        let result = match self.0.bucket.check_owner(&self.0.claimant).await {
-            Ok(Some(_)) => self.write_marker().await,
-            checked => checked.map(drop),
-        };
+        let was_own = self.0.is_own.load(Ordering::Relaxed);
+        let reading = self.0.marker.read().await;
+        let checked = self.0.bucket.check_owner(&self.0.claimant).await;
+        drop(reading);
+        if !matches!(checked, Ok(Some(_))) {
+            return self.note_claim(checked.map(drop));
+        }
+
+        let _writing = self.0.marker.write().await;
+        let is_claimed_meanwhile = !was_own && self.0.is_own.load(Ordering::Relaxed);
+        if is_claimed_meanwhile {
+            return Ok(());
+        }
+        self.note_claim(self.write_marker().await)
+    }
+
+    fn note_claim(&self, result: Result<(), BucketError>) -> Result<(), BucketError> {
         match result {
             Ok(()) | Err(BucketError::Unwritable(_)) => self.0.is_own.store(true, Ordering::Relaxed),
             Err(BucketError::Damaged | BucketError::Foreign(_)) => self.0.is_own.store(false, Ordering::Relaxed),
