@@ -1,6 +1,7 @@
 """Tests with the same result each time: of the crates, the web pages and the test tools. They get no second run."""
 
 import json
+import shutil
 import subprocess
 
 from .install import nextest
@@ -9,6 +10,8 @@ from .shell import OUTPUT, ROOT, TESTS, VENV, stream
 from .stories import read_junit
 
 CARGO_TEST = ["cargo", "test", "--workspace"]
+OFFICE = "starling-office"
+OFFICE_TESTS = ["--run-ignored", "only", "--filterset", f"package({OFFICE})"]
 
 
 def build() -> bool:
@@ -38,20 +41,32 @@ def run_nextest(part: Part, profile: str) -> None:
         return
 
     selection = ["--workspace", "--profile", profile]
-    report = ROOT / "target/nextest" / profile / "junit.xml"
-    report.unlink(missing_ok=True)
-    code, _ = stream([program, "nextest", "run", *selection])
-    cases = list(read_junit(report)) if report.exists() else []
-    part.results += [Result(case.name, case.status, case.reason) for case in cases]
-    if code != 0 and all(case.status is not Status.FAILED for case in cases):
-        part.results.append(Result("cargo nextest", Status.FAILED, f"it ended with {code}, see its output above"))
+    if not run_selection(part, [program, "nextest", "run", *selection], profile):
         return
+    if shutil.which("soffice") and shutil.which("bwrap"):
+        run_selection(part, [program, "nextest", "run", *selection, *OFFICE_TESTS], profile)
 
-    # The report lacks the ignored tests.
+    # The reports lack the ignored tests.
+    ran = {result.name for result in part.results}
     listing = subprocess.run([program, "nextest", "list", *selection, "--message-format=json"], cwd=ROOT, capture_output=True, check=True)
     for suite in json.loads(listing.stdout)["rust-suites"].values():
-        ignored = [name for name, test in suite["testcases"].items() if test["ignored"]]
-        part.results += [Result(name, Status.SKIPPED, "ignored in the source") for name in ignored]
+        reason = "needs LibreOffice and bubblewrap" if suite["package-name"] == OFFICE else "ignored in the source"
+        ignored = [name for name, test in suite["testcases"].items() if test["ignored"] and name not in ran]
+        part.results += [Result(name, Status.SKIPPED, reason) for name in ignored]
+
+
+def run_selection(part: Part, command: list[str], profile: str) -> bool:
+    """Runs nextest, and adds its results. Returns False if nextest itself has failed."""
+    report = ROOT / "target/nextest" / profile / "junit.xml"
+    report.unlink(missing_ok=True)
+    code, _ = stream(command)
+    cases = list(read_junit(report)) if report.exists() else []
+    part.results += [Result(case.name, case.status, case.reason) for case in cases]
+
+    if code != 0 and all(case.status is not Status.FAILED for case in cases):
+        part.results.append(Result("cargo nextest", Status.FAILED, f"it ended with {code}, see its output above"))
+        return False
+    return True
 
 
 def run_pages(part: Part) -> None:

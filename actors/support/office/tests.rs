@@ -5,13 +5,9 @@ use super::*;
 const LIMITS: Limits = Limits { time: Duration::from_secs(60), memory_mib: 1_024, pdf_bytes: 1_000_000 };
 const LETTER: &[u8] = br"{\rtf1 Fractions\par}";
 
-/// `None` without LibreOffice.
-fn convert(name: &str, document: &[u8], limits: Limits) -> Option<Result<Vec<u8>, OfficeError>> {
-    let Some(office) = Office::find() else {
-        eprintln!("skipped: LibreOffice or bubblewrap is not installed");
-        return None;
-    };
-    Some(office.convert(Format::of(name).unwrap_or_else(|| panic!("{name}")), document.to_vec(), limits))
+fn convert(name: &str, document: &[u8], limits: Limits) -> Result<Vec<u8>, OfficeError> {
+    let office = Office::find().expect("LibreOffice and bubblewrap");
+    office.convert(Format::of(name).unwrap_or_else(|| panic!("{name}")), document.to_vec(), limits)
 }
 
 #[test]
@@ -21,22 +17,25 @@ fn format_follows_the_last_extension() {
 }
 
 #[test]
+#[ignore = "needs LibreOffice and bubblewrap; tests/run runs it if they are installed"]
 fn large_pdf_is_refused() {
-    let Some(result) = convert("a.rtf", LETTER, Limits { pdf_bytes: 500, ..LIMITS }) else { return };
+    let result = convert("a.rtf", LETTER, Limits { pdf_bytes: 500, ..LIMITS });
     assert_eq!(result, Err(OfficeError::TooLarge(500)));
 }
 
 #[test]
+#[ignore = "needs LibreOffice and bubblewrap; tests/run runs it if they are installed"]
 fn slow_conversion_is_ended() {
     let time = Duration::from_millis(500);
     let book = "A line of a very long book.\n".repeat(1_000_000);
-    let Some(result) = convert("a.txt", book.as_bytes(), Limits { time, ..LIMITS }) else { return };
+    let result = convert("a.txt", book.as_bytes(), Limits { time, ..LIMITS });
     assert_eq!(result, Err(OfficeError::TooSlow(time)));
 }
 
 #[test]
+#[ignore = "needs LibreOffice and bubblewrap; tests/run runs it if they are installed"]
 fn conversion_ends_at_the_limit_of_memory() {
     let book = "A line of a very long book.\n".repeat(1_000_000);
-    let Some(result) = convert("a.txt", book.as_bytes(), Limits { memory_mib: 128, ..LIMITS }) else { return };
+    let result = convert("a.txt", book.as_bytes(), Limits { memory_mib: 128, ..LIMITS });
     assert_eq!(result, Err(OfficeError::Crashed(128)));
 }
