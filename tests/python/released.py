@@ -1,6 +1,6 @@
 """Released versions: binaries that today's nodes form clusters with, and data folders that today's nodes open.
 
-STARLING_RELEASED is a folder with one folder for each release; each has `starling.xz`, `data.tar.xz`, or both.
+The data are in `tests/released`. STARLING_RELEASED is a folder of the same form, with `starling.xz` for the releases whose binary is at hand.
 """
 
 import io
@@ -16,7 +16,8 @@ from pathlib import Path
 import pytest
 from node import ROOT
 
-FOLDER = Path(os.environ.get("STARLING_RELEASED", ROOT.parent / "shared/released"))
+DATA = ROOT / "tests/released"
+BINARIES = Path(os.environ.get("STARLING_RELEASED", ROOT.parent / "shared/released"))
 UNPACKED = ROOT / "target/released"
 # The first release with a Debian package and a Helm chart.
 FIRST_PACKAGES = "024fd779"
@@ -32,7 +33,8 @@ class Release:
 
     def binary(self) -> Path:
         """The released node's binary, unpacked once for all tests."""
-        packed, unpacked = self.folder / "starling.xz", UNPACKED / self.folder.name / "starling"
+        packed = BINARIES / self.folder.name / "starling.xz"
+        unpacked = UNPACKED / self.folder.name / "starling"
         if not unpacked.exists() or unpacked.stat().st_mtime < packed.stat().st_mtime:
             unpacked.parent.mkdir(parents=True, exist_ok=True)
             # Renamed when complete: another test process may start the binary at any moment.
@@ -57,10 +59,11 @@ class Release:
 
 def releases_with(file: str, among: tuple[str, ...] | None = None) -> list:
     """Parameters of a test: every release that has this file, or one skipped parameter with the reason. `among` limits the releases."""
-    found = sorted(path.parent for path in FOLDER.glob(f"*/{file}") if among is None or path.parent.name in among)
+    place = BINARIES if file == "starling.xz" else DATA
+    found = sorted(path.parent.name for path in place.glob(f"*/{file}") if among is None or path.parent.name in among)
     if found:
-        return [pytest.param(Release(folder), id=folder.name) for folder in found]
-    reason = f"no release with {file} in {FOLDER} (STARLING_RELEASED names another folder)"
+        return [pytest.param(Release(DATA / name), id=name) for name in found]
+    reason = f"no release with {file} in {place} (STARLING_RELEASED names another folder)"
     return [pytest.param(None, id="none", marks=pytest.mark.skip(reason=reason))]
 
 

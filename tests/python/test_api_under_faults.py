@@ -8,7 +8,7 @@ from api_polling import delete_during_kills, poll_during_faults
 from livekit import api
 from node import BINARY, KEY, SECRET, token
 from participant import Participant
-from released import FOLDER, Release
+from released import BINARIES, Release
 
 from cluster import cluster_of, operate, until
 
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.invariant
 
 
 # The last release that reported a room which it could not reach as missing.
-FAULTY_RELEASE = FOLDER / "9894c0e"
+FAULTY_RELEASE = BINARIES / "9894c0e"
 
 
 @pytest.mark.gate("short")
@@ -39,7 +39,7 @@ async def test_deleted_room_stays_deleted_when_its_host_dies(say):
     assert not counts.false, "\n".join(counts.false)
 
 
-@pytest.mark.skipif(not FAULTY_RELEASE.exists(), reason=f"needs {FAULTY_RELEASE}")
+@pytest.mark.skipif(not (FAULTY_RELEASE / "starling.xz").exists(), reason=f"needs the binary in {FAULTY_RELEASE}")
 async def test_polling_finds_the_false_answers_of_a_faulty_release(say):
     counts = await poll_during_faults(Release(FAULTY_RELEASE).binary(), moves=5, kills=1, freezes=1)
     say(f"{FAULTY_RELEASE.name}, 5 moves, 1 kill, 1 freeze: {counts}")

@@ -11,7 +11,7 @@ import { Firefox } from '../lib/firefox.mjs';
 import { BINARY } from '../lib/node.mjs';
 import { PageServer } from '../lib/page_server.mjs';
 
-const RELEASED = process.env.STARLING_RELEASED ?? path.resolve(import.meta.dirname, '../../../../shared/released');
+const RELEASED = path.resolve(import.meta.dirname, '../../released');
 const SLIDES = 7;
 const SLIDE_S = 6;
 const CAMERA_SLIDE = 2;
@@ -88,7 +88,7 @@ async function recordSlides(stage, file) {
 
 /** Composes each recording of each released version again. Returns the paths of the videos. */
 function composeReleased(folder) {
-  const releases = existsSync(RELEASED) ? readdirSync(RELEASED).filter(name => existsSync(path.join(RELEASED, name, 'data.tar.xz'))) : [];
+  const releases = readdirSync(RELEASED).filter(name => existsSync(path.join(RELEASED, name, 'data.tar.xz')));
   return releases.flatMap(release => {
     mkdirSync(path.join(folder, release));
     execFileSync('tar', ['-xf', path.join(RELEASED, release, 'data.tar.xz'), '-C', path.join(folder, release)]);

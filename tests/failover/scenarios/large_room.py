@@ -6,7 +6,7 @@ import uuid
 
 import pytest
 from meeting import Meeting, Record
-from released import FOLDER, Release
+from released import BINARIES, Release
 from testbed import NAMES, now_ms
 
 from scenarios.crash import measure_recovery
@@ -90,9 +90,9 @@ async def _restart(testbed, name: str, binary=None) -> int:
 async def upgraded(stage, _number: int) -> list[Record]:
     """The room starts on released nodes, and grows once two are upgraded. The measurement covers the last upgrade, and a restart of the others."""
     testbed, (one, two, three) = stage.testbed, NAMES
-    packed = next(FOLDER.glob(f"*{LATEST_RELEASE}*/starling.xz"), None)
+    packed = next(BINARIES.glob(f"*{LATEST_RELEASE}*/starling.xz"), None)
     if not packed:
-        pytest.skip(f"needs release {LATEST_RELEASE} in {FOLDER}")
+        pytest.skip(f"needs release {LATEST_RELEASE} in {BINARIES}")
     await asyncio.to_thread(testbed.replace_all, await asyncio.to_thread(Release(packed.parent).binary))
     meeting = stage.empty_meeting(f"upgrade-{uuid.uuid4().hex[:8]}")
     await _join_at(stage, meeting, one)
