@@ -43,7 +43,9 @@
       }, VIEW_MS);
     },
     async publish() {
-      await me.setMicrophoneEnabled(true, undefined, { name: `${me.identity}/microphone` });
+      // setMicrophoneEnabled announces a muted placeholder first, whose unmuting races with the negotiation.
+      const [track] = await me.createTracks({ audio: true });
+      await me.publishTrack(track, { name: `${me.identity}/microphone` });
     },
     async unpublish() {
       await me.unpublishTrack(microphone().track);
