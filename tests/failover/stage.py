@@ -13,7 +13,7 @@ from node import token
 from sdk_program import SdkProgram
 from signal_client import Session
 from tap import Flows, Tap
-from testbed import ORDINARY, URGENT, Testbed
+from testbed import ORDINARY, PREFERRED, URGENT, Testbed
 
 PAIRS = ("ada", "bob"), ("cleo", "dan")
 JOINS_AT_ONCE = 4
@@ -36,7 +36,7 @@ class Size:
     nat: bool = True  # clients are behind a NAT wherever the nodes have network namespaces
     recover_s: float = 60  # a busy machine recovers slowly, which is no failure
     baseline_s: float = 4  # measured before the fault, to know the gaps that the machine causes
-    timed: bool = True  # times are checked, and nodes have a higher priority than clients, so that the times are theirs
+    timed: bool = True  # times are checked, and nodes have real-time priority, so that the times are theirs
     watched_s: float = 4  # shortest measurement after the fault: Chromium reports `reconnected` after 2 s at the earliest
 
     @staticmethod
@@ -75,7 +75,9 @@ class Stage:
         self.testbed = await self._cluster()
 
     async def _cluster(self) -> Testbed:
-        priority = URGENT if self.size.timed and not self.scenario.soaks else ORDINARY
+        priority = URGENT if self.size.timed else PREFERRED
+        if self.scenario.soaks:
+            priority = ORDINARY
         return await asyncio.to_thread(Testbed, self.namespaces, priority=priority, services=self.scenario.services, flags=self.scenario.flags)
 
     async def agent(self, name: str, kind: str) -> SdkProgram:

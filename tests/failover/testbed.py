@@ -26,6 +26,8 @@ CORES = sorted(os.sched_getaffinity(0))
 URGENT = ("taskset", "-c", ",".join(map(str, CORES[: max(1, len(CORES) // 2)])), "chrt", "--rr", "1")
 # The weight of any other program, instead of a share of the measuring session's low one.
 ORDINARY = ("setsid",)
+# Nine times the weight of a client, on all cores. Unoptimised nodes need more than one, and starve beside clients of equal weight.
+PREFERRED = (*ORDINARY, "sh", "-c", 'echo -10 2>/dev/null > /proc/self/autogroup; exec "$@"', "-")
 
 
 def now_ms() -> float:
@@ -122,6 +124,16 @@ class Testbed:
 
     def rooms(self, node_for_requests: Node | None = None) -> list[dict]:
         return admin(node_for_requests or self.node_for_requests or self.living()[0], "rooms")["rooms"]
+
+    def hosts(self, at: str) -> dict[str, str]:
+        """The host of each room, from the first list that every node has contributed to."""
+
+        def complete() -> dict | None:
+            listed = admin(self.nodes[at], "rooms")
+            return None if listed["missing"] else listed
+
+        listed = until("every node lists its rooms", complete)
+        return {room["name"]: room["host"] for room in listed["rooms"]}
 
     def host(self, room: str) -> str | None:
         return next((each["host"] for each in self.rooms() if each["name"] == room), None)

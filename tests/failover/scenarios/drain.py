@@ -32,7 +32,7 @@ async def _drained(stage, host: str, names: list[str], meeting, load: list) -> l
     done = await asyncio.to_thread(testbed.command, "node", "drain", host, "--deadline", DEADLINE, at=NAMES[1])
     record.notes = {"command_s": (now_ms() - record.fault) / 1000, "said": (done.stdout + done.stderr)[-2000:], "code": done.returncode}
     # Asked at once: rooms without media have clients that do not resume, and end soon after their move.
-    hosts = {room["name"]: room["host"] for room in await asyncio.to_thread(testbed.rooms, testbed.nodes[NAMES[1]])}
+    hosts = await asyncio.to_thread(testbed.hosts, NAMES[1])
     record.notes["left"] = [name for name in names if hosts.get(name) in (host, None)]
     record.recovered, record.notes["missing"] = await meeting.recover(stage.size.watched_s, stage.size.recover_s)
     record.stop_now()
