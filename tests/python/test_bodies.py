@@ -33,7 +33,7 @@ from signal_client import Session, join_request, open_socket
 from test_https import tls_flags
 from websockets.exceptions import ConnectionClosed
 
-from cluster import get
+from cluster import get, until
 
 pytestmark = pytest.mark.machine
 
@@ -142,7 +142,7 @@ def test_websockets_joins_and_tokens_with_too_many_values_are_refused(meter):
     with open_socket(meter.node, server_token(agent=True), "/agent") as worker, pytest.raises(ConnectionClosed):
         worker.send(objects)
         worker.recv(5)
-    assert "the limit is 20000" in meter.node.tail()
+    until("the log has the reason", lambda: "the limit is 20000" in meter.node.tail())
 
     added = DEFINITIONS.FindMessageTypeByName("livekit.JoinRequest").fields_by_name["add_track_requests"]
     packed = join_request(gzip.compress(field(added.number, b"") * 500_000), compression=1)
