@@ -103,23 +103,14 @@ impl OwnedBucket {
     }
 
     async fn claim(&self) -> Result<(), BucketError> {
-        let was_own = self.0.is_own.load(Ordering::Relaxed);
         let reading = self.0.marker.read().await;
         let checked = self.0.bucket.check_owner(&self.0.claimant).await;
         drop(reading);
-        if !matches!(checked, Ok(Some(_))) {
-            return self.note_claim(checked.map(drop));
-        }
 
-        let _writing = self.0.marker.write().await;
-        let is_claimed_meanwhile = !was_own && self.0.is_own.load(Ordering::Relaxed);
-        if is_claimed_meanwhile {
-            return Ok(());
-        }
-        self.note_claim(self.write_marker().await)
-    }
-
-    fn note_claim(&self, result: Result<(), BucketError>) -> Result<(), BucketError> {
+        let result = match checked {
+            Ok(Some(_)) => self.write_marker().await,
+            checked => checked.map(drop),
+        };
         match result {
             Ok(()) | Err(BucketError::Unwritable(_)) => self.0.is_own.store(true, Ordering::Relaxed),
             Err(BucketError::Damaged | BucketError::Foreign(_)) => self.0.is_own.store(false, Ordering::Relaxed),
@@ -130,6 +121,7 @@ impl OwnedBucket {
 
     /// The write has a condition, because another cluster may be marking the bucket at the same time.
     async fn write_marker(&self) -> Result<(), BucketError> {
+        let _writing = self.0.marker.write().await;
         let mut refusal = None;
         let merge = |stored: Option<&[u8]>| {
             let owners = changed_owners(stored, &self.0.claimant).map_err(|error| refusal = Some(error)).ok()??;
@@ -205,7 +197,9 @@ impl ObjectStore for OwnedBucket {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use object_store::local::LocalFileSystem;
     use object_store::memory::InMemory;
+    use object_store::prefix::PrefixStore;
     use object_store::throttle::{ThrottleConfig, ThrottledStore};
     use std::time::Duration;
 
@@ -238,6 +232,16 @@ mod tests {
 
         let results = tokio::join!(live.check(), staging.check());
         assert!(matches!(results, (Ok(()), Err(BucketError::Foreign(_))) | (Err(BucketError::Foreign(_)), Ok(()))));
+    }
+
+    #[tokio::test]
+    async fn simultaneous_checks_all_report_an_unwritable_bucket() {
+        // Not even root can create a folder in /proc.
+        let bucket = Store::of(PrefixStore::new(LocalFileSystem::new(), "proc/bucket"));
+        let (owned, _) = node(&bucket, "key-live", &[]);
+
+        let results = tokio::join!(owned.check(), owned.check());
+        assert!(matches!(results, (Err(BucketError::Unwritable(_)), Err(BucketError::Unwritable(_)))), "{results:?}");
     }
 
     #[tokio::test]
