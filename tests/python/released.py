@@ -63,7 +63,8 @@ def releases_with(file: str, among: tuple[str, ...] | None = None) -> list:
     found = sorted(path.parent.name for path in place.glob(f"*/{file}") if among is None or path.parent.name in among)
     if found:
         return [pytest.param(Release(DATA / name), id=name) for name in found]
-    reason = f"no release with {file} in {place} (STARLING_RELEASED names another folder)"
+    wanted = " or ".join(among or ("any release",))
+    reason = f"no {file} of {wanted} in {place} (STARLING_RELEASED names another folder)"
     return [pytest.param(None, id="none", marks=pytest.mark.skip(reason=reason))]
 
 
