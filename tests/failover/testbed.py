@@ -27,7 +27,8 @@ URGENT = ("taskset", "-c", ",".join(map(str, CORES[: max(1, len(CORES) // 2)])),
 # The weight of any other program, instead of a share of the measuring session's low one.
 ORDINARY = ("setsid",)
 # Nine times the weight of a client, on all cores. Unoptimised nodes need more than one, and starve beside clients of equal weight.
-PREFERRED = (*ORDINARY, "sh", "-c", 'echo -10 2>/dev/null > /proc/self/autogroup; exec "$@"', "-")
+# Linux weighs sessions only outside a CPU cgroup; within one, as in a container, it goes by `nice`.
+PREFERRED = (*ORDINARY, "nice", "-n", "-10", "sh", "-c", 'echo -10 2>/dev/null > /proc/self/autogroup; exec "$@"', "-")
 
 
 def now_ms() -> float:
