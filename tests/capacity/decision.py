@@ -12,10 +12,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "python"))
 
-import signal_client  # noqa: E402
-from node import Node, server_token  # noqa: E402
-
-from cluster import post  # noqa: E402
+from harness import signal_client  # noqa: E402
+from harness.cluster import post  # noqa: E402
+from harness.node import Node, server_token  # noqa: E402
 
 REVOCATIONS = (100, 1_000)
 ROOMS = 10

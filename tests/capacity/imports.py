@@ -8,11 +8,10 @@ import tempfile
 import time
 from pathlib import Path
 
-from bigbluebutton import FLAGS, Application
-from node import BINARY
-from old_recordings import STARTED_MS, record_id_of, write_video
-
-from cluster import cluster_of
+from harness.cluster import cluster_of
+from harness.node import BINARY
+from integrations.bigbluebutton import FLAGS, Application
+from integrations.old_recordings import STARTED_MS, record_id_of, write_video
 
 RECORDINGS_PER_COURSE = 20
 COPIES = 2

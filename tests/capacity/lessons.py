@@ -11,16 +11,15 @@ import tempfile
 import time
 from pathlib import Path
 
+from harness.cluster import metric
+from harness.node import BINARY, ROOT, Node
+from harness.participant import until
 from livekit import api
-from node import BINARY, ROOT, Node
-from participant import until
+from livekit_api.test_agent_protocol import call
+from load.test_load_test import LoadTest
 from prepared_media import prepare
-from test_agent_protocol import call
-from test_load_test import LoadTest
-from test_recorded_pictures import track_count
-from test_recordings import download, egress_api, probe
-
-from cluster import metric
+from recording.test_recorded_pictures import track_count
+from recording.test_recordings import download, egress_api, probe
 
 CHAOS = os.environ.get("STARLING_CHAOS", ROOT / "target/release/starling-chaos")
 # The meeting begins this long before the bell, and lasts twice as long.

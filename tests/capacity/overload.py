@@ -9,7 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "python"))
 
-from node import ROOT  # noqa: E402
+from harness.node import ROOT  # noqa: E402
 from overload_report import HEAD, plot, row  # noqa: E402
 from overload_trial import Crowd, Trial, missed_goals, play, servers_of  # noqa: E402
 

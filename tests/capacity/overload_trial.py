@@ -10,14 +10,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from conversation import conversation
-from livekit_server import single_livekit_server
-from node import BINARY, Node
-from participant import until
-from process import Process
-from scarcity import CpuLimit, Link, link_of, shrink_buffers
-
-from cluster import Cluster, metric
+from harness.cluster import Cluster, metric
+from harness.livekit_server import single_livekit_server
+from harness.node import BINARY, Node
+from harness.participant import until
+from harness.process import Process
+from load.conversation import conversation
+from load.scarcity import CpuLimit, Link, link_of, shrink_buffers
 
 GENERATOR = os.environ.get("STARLING_GENERATOR", BINARY)
 LOSS_MAX_PERCENT = 1

@@ -7,7 +7,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from resume_storm import STORM_MAX_S, play
+from load.resume_storm import STORM_MAX_S, play
 
 CALM_MAX_S = 60
 # A node admits people up to 85 % of its CPU, so this is the load of twice as many.

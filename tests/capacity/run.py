@@ -13,8 +13,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "python"))
 
-from livekit_server import single_livekit_server  # noqa: E402
-from node import BINARY, ROOT, Node  # noqa: E402
+from harness.livekit_server import single_livekit_server  # noqa: E402
+from harness.node import BINARY, ROOT, Node  # noqa: E402
 
 PRESETS = ("audio", "call", "meeting", "lecture")
 OUTPUT = ROOT / "target/capacity"

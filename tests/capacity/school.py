@@ -15,11 +15,10 @@ from collections import defaultdict
 from pathlib import Path
 
 import aiohttp
-from bigbluebutton import FLAGS, signed
-from node import Node
+from harness.cluster import admin, cluster_of, command, get, until
+from harness.node import Node
+from integrations.bigbluebutton import FLAGS, signed
 from tables import ROUNDS, SIZES, row, timed, write_recording
-
-from cluster import admin, cluster_of, command, get, until
 
 MORNING_S = 60
 JOINS_PER_CLASS = 20

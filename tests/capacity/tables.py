@@ -13,9 +13,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "python"))
 
-from node import Node, admin_token  # noqa: E402
-
-from cluster import admin, get, until  # noqa: E402
+from harness.cluster import admin, get, until  # noqa: E402
+from harness.node import Node, admin_token  # noqa: E402
 
 SIZES = (10_000, 100_000)
 ROUNDS = 300

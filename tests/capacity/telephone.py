@@ -17,11 +17,10 @@ import tempfile
 import time
 from pathlib import Path
 
-from node import ROOT, Node
-from process import Process
-from test_sip_api import sip
-
-from cluster import admin, until
+from harness.cluster import admin, until
+from harness.node import ROOT, Node
+from harness.process import Process
+from telephony.test_sip_api import sip
 
 FRAME_BYTES, FRAME_S = 160, 0.02
 SILENCE = b"\xd5" * FRAME_BYTES

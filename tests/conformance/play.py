@@ -12,7 +12,7 @@ from clients.sdk import ProgramClient
 from clients.server_api import ServerApi
 from clients.worker import Worker
 from compare import Comparison, Observation, compare
-from node import token
+from harness.node import token
 from normalise import Normaliser
 from servers import Server
 from steps import Scenario, Step

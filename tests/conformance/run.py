@@ -24,7 +24,7 @@ import stored  # noqa: E402
 from accepted import ACCEPTED  # noqa: E402
 from clients.sdk import build_go, missing_tool  # noqa: E402
 from compare import Comparison  # noqa: E402
-from node import ROOT  # noqa: E402
+from harness.node import ROOT  # noqa: E402
 from play import record, replay  # noqa: E402
 from scenarios import SCENARIOS  # noqa: E402
 from sequences import sequence, shorten  # noqa: E402

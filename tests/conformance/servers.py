@@ -11,11 +11,10 @@ from typing import Any
 
 import aiohttp
 from aiohttp import web
+from harness.cluster import Cluster
+from harness.livekit_server import livekit_server
+from harness.node import KEY, SECRET, free_port
 from livekit import api
-from livekit_server import livekit_server
-from node import KEY, SECRET, free_port
-
-from cluster import Cluster
 
 # Rooms outlast the slowest scenario, unless it has timeouts of its own.
 ROOM_SETTINGS = {"empty_timeout": 1_800, "departure_timeout": 1_200, "enable_remote_unmute": True}

@@ -4,7 +4,7 @@ import os
 import sys
 from pathlib import Path
 
-from sdk_program import CHROMIUM, ProgramError, SdkProgram
+from harness.sdk_program import CHROMIUM, ProgramError, SdkProgram
 
 HERE = Path(__file__).resolve().parent
 PYTHON = (sys.executable, HERE / "python_agent.py")

@@ -5,8 +5,8 @@ import socket
 import tempfile
 from pathlib import Path
 
-from node import free_port
-from process import Process
+from harness.node import free_port
+from harness.process import Process
 
 SOCKET_S = 2
 STOP_S = 3

@@ -7,7 +7,7 @@ from dataclasses import field as attribute
 
 from agents import Client
 from figures import heard_ssrcs, sent_ssrcs
-from node import token
+from harness.node import token
 from tap import Flows
 from testbed import now_ms
 

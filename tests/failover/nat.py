@@ -1,6 +1,6 @@
 """A NAT between the clients, which run in this network namespace, and the nodes behind a bridge."""
 
-from netns import Namespaces, run
+from harness.netns import Namespaces, run
 
 
 def add_nat(namespaces: Namespaces) -> None:

@@ -17,7 +17,7 @@ from livekit.rtc import _ffi_client
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "python"))
 
-from sdk_client import SAMPLE_RATE, SdkClient, serve  # noqa: E402
+from harness.sdk_client import SAMPLE_RATE, SdkClient, serve  # noqa: E402
 
 POLL_S = 0.4
 CHAT_S = 0.2

@@ -23,10 +23,10 @@ import goals  # noqa: E402
 import report  # noqa: E402
 from agents import start_agent  # noqa: E402
 from figures import run_figures  # noqa: E402
-from node import BINARY, ROOT  # noqa: E402
+from harness.node import BINARY, ROOT  # noqa: E402
+from harness.sdk_program import SdkProgram  # noqa: E402
 from priority import MEASURING, session_priority  # noqa: E402
 from scenarios import SCENARIOS, Scenario  # noqa: E402
-from sdk_program import SdkProgram  # noqa: E402
 from stage import Size, Stage  # noqa: E402
 from testbed import NoSuchCommand  # noqa: E402
 

@@ -6,12 +6,12 @@ from dataclasses import dataclass
 from types import SimpleNamespace
 
 from agents import Client, start_agent
+from harness.netns import Namespaces
+from harness.node import token
+from harness.sdk_program import SdkProgram
+from harness.signal_client import Session
 from meeting import Meeting, Record
 from nat import add_nat, remove_nat
-from netns import Namespaces
-from node import token
-from sdk_program import SdkProgram
-from signal_client import Session
 from tap import Flows, Tap
 from testbed import ORDINARY, PREFERRED, URGENT, Testbed
 

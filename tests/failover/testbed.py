@@ -8,12 +8,11 @@ import subprocess
 import time
 from pathlib import Path
 
-from fd_store import FdStore
+from harness.cluster import Cluster, admin, command, post, serving, until
+from harness.fd_store import FdStore
+from harness.node import BINARY, Node, admin_token, free_port, token
+from harness.signal_client import Session
 from load_balancer import LoadBalancer
-from node import BINARY, Node, admin_token, free_port, token
-from signal_client import Session
-
-from cluster import Cluster, admin, command, post, serving, until
 
 NAMES = ("one", "two", "three")
 PLACE_TRIES = 90

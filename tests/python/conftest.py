@@ -5,7 +5,7 @@ import uuid
 from pathlib import Path
 
 import pytest
-from node import KEY, SECRET, Node, open_node
+from harness.node import KEY, SECRET, Node, open_node
 
 
 def pytest_addoption(parser):

@@ -5,7 +5,7 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
-from netns import Namespaces, run
+from harness.netns import Namespaces, run
 from rows import Line
 
 SERVER, PUBLISHERS, VIEWER = range(3)

@@ -24,8 +24,8 @@ import prepared_media  # noqa: E402
 import report  # noqa: E402
 import servers  # noqa: E402
 from figures import phase_figures, settled_s  # noqa: E402
+from harness.node import BINARY, ROOT, token  # noqa: E402
 from network import PUBLISHERS, SERVER, VIEWER, Network  # noqa: E402
-from node import BINARY, ROOT, token  # noqa: E402
 from rows import ROWS, Row  # noqa: E402
 
 TOOL = Path(os.environ.get("STARLING_CHAOS", Path(BINARY).with_name("starling-chaos")))

@@ -4,9 +4,9 @@ import contextlib
 from collections.abc import Iterator
 from pathlib import Path
 
-from livekit_server import livekit_server
+from harness.livekit_server import livekit_server
+from harness.node import Node
 from network import SERVER, Network
-from node import Node
 
 PORT = 7880
 

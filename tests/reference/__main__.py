@@ -1,6 +1,6 @@
 """Writes the pages in docs/reference and the admin page's types: `make reference`."""
 
-from node import Node
+from harness.node import Node
 
 from .pages import generate
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Any
 from urllib.request import ProxyHandler, Request, build_opener
 
-from node import admin_token
+from harness.node import admin_token
 
 from .markdown import code, prose, table
 

@@ -3,7 +3,7 @@
 import json
 import subprocess
 
-from node import ROOT
+from harness.node import ROOT
 
 from .admin_api import Json
 

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from node import BINARY, ROOT
+from harness.node import BINARY, ROOT
 
 from . import admin_api, admin_types, commands, routes, settings, twirp
 

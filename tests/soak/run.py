@@ -11,17 +11,17 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import signal_client
 from growth import judge_growth, judge_outcomes
+from harness import signal_client
+from harness.netns import need, run
+from harness.node import ROOT
 from livekit import api
-from netns import need, run
-from node import ROOT
+from livekit_api.test_webhooks import Receiver
 from outcomes import OutcomeLog, read_outcomes
 from samples import SampleWriter, measure, read_samples
 from soak_faults import NODES, Faults
 from soak_plot import Plot
-from telephone_network import TelephoneNetwork
-from test_webhooks import Receiver
+from telephony.telephone_network import TelephoneNetwork
 from workload import PATIENCE_S, Workload
 
 SAMPLE_S = 10

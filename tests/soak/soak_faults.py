@@ -7,10 +7,9 @@ import signal
 import time
 from collections.abc import Callable, Iterator
 
-from node import Node
-from telephone_network import TelephoneNetwork
-
-from cluster import operate, rooms
+from harness.cluster import operate, rooms
+from harness.node import Node
+from telephony.telephone_network import TelephoneNetwork
 
 NODES = 3
 RESTARTED = 2

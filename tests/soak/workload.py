@@ -10,19 +10,19 @@ from pathlib import Path
 
 import aiohttp
 import numpy as np
+from harness.node import token
+from harness.participant import Participant, joined, until
+from harness.sdk_client import TONE_HZ
+from harness.signal_client import Session
 from livekit import api
 from livekit.protocol import rtc as proto
-from node import token
+from load.test_load_test import LoadTest
 from outcomes import OutcomeLog
-from participant import Participant, joined, until
-from phones import PHONE_HZ, tone_seconds
-from sdk_client import TONE_HZ
-from signal_client import Session
+from recording.test_recordings import download, egress_api, only, probe
 from soak_faults import Faults
-from telephone_network import TelephoneNetwork
-from test_dial_in import dial_in, talk
-from test_load_test import LoadTest
-from test_recordings import download, egress_api, only, probe
+from telephony.phones import PHONE_HZ, tone_seconds
+from telephony.telephone_network import TelephoneNetwork
+from telephony.test_dial_in import dial_in, talk
 
 PATIENCE_S = 60
 # ffmpeg runs with a low priority.

@@ -73,17 +73,17 @@ def test_formats_lists_every_topic_between_nodes():
         pytest.param(
             "--ports-file",
             # The last one tests the command line of a node without `--dev`.
-            ["chaos/testbed/launcher.rs", "tests/browser/lib/node.mjs", "tests/python/node.py", "tests/command_line.rs"],
+            ["chaos/testbed/launcher.rs", "tests/browser/lib/node.mjs", "tests/python/harness/node.py", "tests/command_line.rs"],
             id="start a node",
         ),
         pytest.param(
             r"rtc\.Room\(|new [A-Za-z.]*Room\(|ConnectToRoom",
-            ["tests/browser/page/client.js", "tests/go/participant/main.go", "tests/python/sdk_client.py"],
+            ["tests/browser/page/client.js", "tests/go/participant/main.go", "tests/python/harness/sdk_client.py"],
             id="join with an SDK",
         ),
         pytest.param(
             r"connect_async(_with_config)?\(|generate_request\(|ws_connect\(|new WebSocket\(.*/rtc|websockets\.sync\.client",
-            ["media/client/signal/websocket.rs", "tests/browser/lib/cluster.mjs", "tests/python/signal_client.py"]
+            ["media/client/signal/websocket.rs", "tests/browser/lib/cluster.mjs", "tests/python/harness/signal_client.py"]
             # The comparison with LiveKit runs hundreds of clients in one event loop.
             + ["tests/conformance/clients/plain.py", "tests/conformance/clients/worker.py"],
             id="open a WebSocket",

@@ -1,4 +1,4 @@
-//! The limits. `tests/python/test_office.py` checks the content of PDFs, macros and links.
+//! The limits. `tests/python/meetings/test_office.py` checks the content of PDFs, macros and links.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! The files of several versions, ordinary encodings, and damage. `tests/python/test_old_recordings.py` checks the videos.
+//! The files of several versions, ordinary encodings, and damage. `tests/python/integrations/test_old_recordings.py` checks the videos.
 
 use super::timeline::{Timeline, file_in};
 use super::video::WorkFolder;

@@ -11,9 +11,9 @@ from urllib.parse import quote
 
 import aiohttp
 from google.protobuf.json_format import ParseDict
+from harness.signal_client import join_path
 from livekit.protocol import models, rtc
 from servers import Server
-from signal_client import join_path
 
 from .observer import Observer, fields
 from .peer import Peer, Section, sent_tracks

@@ -11,7 +11,7 @@ from livekit import rtc
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "python"))
 
-from sdk_client import SdkClient, emit, serve  # noqa: E402
+from harness.sdk_client import SdkClient, emit, serve  # noqa: E402
 
 EVENTS = """participant_connected participant_active participant_disconnected local_track_published local_track_unpublished
 local_track_subscribed track_published track_unpublished track_subscribed track_unsubscribed track_subscription_failed track_muted

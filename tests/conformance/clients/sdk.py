@@ -8,8 +8,8 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
-from node import ROOT
-from sdk_program import CHROMIUM, ProgramError, SdkProgram
+from harness.node import ROOT
+from harness.sdk_program import CHROMIUM, ProgramError, SdkProgram
 
 from .observer import STEP_S, Observer
 

@@ -5,8 +5,8 @@ from collections.abc import Callable
 from typing import Any
 
 from google.protobuf.json_format import ParseDict
+from harness.node import KEY, SECRET, token
 from livekit import api
-from node import KEY, SECRET, token
 from normalise import snake_case
 from servers import Server
 

@@ -4,8 +4,8 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
+from harness.node import token
 from livekit.protocol import agent
-from node import token
 from servers import Server
 
 from .observer import Observer, fields

@@ -4,11 +4,10 @@ import asyncio
 import signal
 import uuid
 
+from harness.cluster import until
 from meeting import Record
 from tap import Audit
 from testbed import NAMES
-
-from cluster import until
 
 PAUSES_S = (60, 3, 1, 10)  # by run number; run 1 is of 3 s
 HICCUP_S = 0.6

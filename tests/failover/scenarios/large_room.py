@@ -5,8 +5,8 @@ import signal
 import uuid
 
 import pytest
+from harness.released import BINARIES, Release
 from meeting import Meeting, Record
-from released import BINARIES, Release
 from testbed import NAMES, now_ms
 
 from scenarios.crash import measure_recovery

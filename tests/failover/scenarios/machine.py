@@ -6,13 +6,13 @@ import time
 import uuid
 from collections.abc import Awaitable, Callable
 
+from harness.cluster import post
+from harness.node import admin_token
 from meeting import Record
-from node import admin_token
 from stage import Stage
 from tap import Audit
 from testbed import Testbed, now_ms
 
-from cluster import post
 from scenarios.crash import measure_recovery
 
 # Long enough for the membership's verdict, and for the resumes of clients whose WebSockets ended at the host.

@@ -5,8 +5,8 @@ import contextlib
 import os
 from pathlib import Path
 
+from harness.node import BINARY
 from meeting import Record
-from node import BINARY
 from testbed import NAMES
 
 from scenarios.migration import back_and_forth

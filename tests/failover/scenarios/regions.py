@@ -5,11 +5,11 @@ import contextlib
 import json
 import uuid
 
+from harness.cluster import admin, members, until
+from harness.netns import run
 from meeting import Record
-from netns import run
 from testbed import NAMES, now_ms
 
-from cluster import admin, members, until
 from scenarios.crash import measure_recovery
 from scenarios.network_path import DELAY_TOOL
 from scenarios.rolling import restart

@@ -9,12 +9,12 @@ import tempfile
 import uuid
 from collections.abc import Iterator
 
+from harness.cluster import metric
+from harness.node import ROOT
 from meeting import Record
-from node import ROOT
 from stage import Stage
 from testbed import now_ms
 
-from cluster import metric
 from scenarios.crash import measure_recovery
 
 LOSS_PERCENT = 2

@@ -1,5 +1,5 @@
 // Participant and server API client of LiveKit's Go SDK, for the browser stories and tests/conformance.
-// tests/python/sdk_program.py describes its JSON lines. Each process has one participant.
+// tests/python/harness/sdk_program.py describes its JSON lines. Each process has one participant.
 package main
 
 import (

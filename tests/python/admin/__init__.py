@@ -1,0 +1,1 @@
+"""The admin API, the command line, metrics, alerts and the audit trail."""

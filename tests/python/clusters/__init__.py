@@ -1,0 +1,1 @@
+"""Membership, placement, and rooms that move or span nodes."""

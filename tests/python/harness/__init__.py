@@ -1,0 +1,1 @@
+"""Nodes, clusters, networks and clients, for stories of all subjects."""

@@ -1,0 +1,1 @@
+"""Builds, packages, services and first starts."""

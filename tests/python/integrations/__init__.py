@@ -1,0 +1,1 @@
+"""Applications written for BigBlueButton or Jitsi."""

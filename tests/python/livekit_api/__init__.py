@@ -1,0 +1,1 @@
+"""LiveKit's protocol: clients, tokens, the server API, webhooks and agents."""

@@ -1,0 +1,1 @@
+"""Nodes under load, and the load test."""

@@ -1,0 +1,1 @@
+"""Meetings without an application, and their content."""

@@ -1,0 +1,1 @@
+"""Replicated tables, objects and buckets."""

@@ -1,0 +1,1 @@
+"""Live streams into and out of rooms."""
