@@ -11,7 +11,7 @@ SEQUENCES ?= 2000
 
 UI_SOURCES := $(shell find admin-ui -type f -not -path '*/node_modules/*' -not -path '*/dist/*' 2>/dev/null)
 
-.PHONY: run package dist cluster test test-all bench bench-cluster bench-resumes bench-school bench-import bench-lessons bench-telephone capacity overload soak failover failure-plot quality conformance gallery animation reference chaos fmt lint node release aws-lc ui fuzz
+.PHONY: run package dist cluster test test-all release-check bench bench-cluster bench-resumes bench-school bench-import bench-lessons bench-telephone capacity overload soak failover failure-plot quality conformance gallery animation reference chaos fmt lint node release aws-lc ui fuzz
 
 # The start page and a host's controls, without a login. Flags and a configuration file override these variables.
 run cluster: export STARLING_MEETINGS_ACCESS ?= open
@@ -40,9 +40,13 @@ cluster: node
 test:
 	tests/run $(ARGS)
 
-## runs every test and story, failover and chaos scenarios, and 75,000 simulated clusters
+## runs every test that needs only packages from registries
 test-all:
 	tests/run --all $(ARGS)
+
+## runs one part of the checks before a release; without PART, it lists them: make release-check PART=helm
+release-check:
+	tests/run --release "$(PART)" $(ARGS)
 
 ## measures rooms and forwarding, joins, large rooms, recordings and standbys, and writes target/bench.md: make bench LIVEKIT_SERVER=FILE RELEASED=FILE
 bench: ui
@@ -68,7 +72,7 @@ bench-cluster: ui
 bench-telephone: ui
 	$(CARGO) build --release -p starling -p starling-voice --bin starling --example floor
 	tests/run --install-only
-	STARLING_BINARY="$(CURDIR)/target/release/starling" PYTHONPATH=tests/python unshare -rn tests/.venv/bin/python tests/capacity/telephone.py $(ARGS)
+	STARLING_BINARY="$(CURDIR)/target/release/starling" tests/isolate tests/.venv/bin/python tests/capacity/telephone.py $(ARGS)
 
 ## measures people per core with each preset of the load test: make capacity LIVEKIT_SERVER=FILE; STARLING_BINARY=FILE skips the build
 capacity: $(if $(STARLING_BINARY),,release)
@@ -79,23 +83,23 @@ capacity: $(if $(STARLING_BINARY),,release)
 ## measures a school's morning on BigBlueButton's API; STARLING_BINARY=FILE skips the build
 bench-school: $(if $(STARLING_BINARY),,release)
 	tests/run --install-only
-	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" PYTHONPATH=tests/python tests/.venv/bin/python tests/capacity/school.py $(ARGS)
+	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" tests/.venv/bin/python tests/capacity/school.py $(ARGS)
 
 ## measures the import of BigBlueButton's recordings; STARLING_BINARY=FILE skips the build
 bench-import: $(if $(STARLING_BINARY),,release)
 	tests/run --install-only
-	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" PYTHONPATH=tests/python tests/.venv/bin/python tests/capacity/imports.py $(ARGS)
+	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" tests/.venv/bin/python tests/capacity/imports.py $(ARGS)
 
 ## measures how soon the videos of lessons that end together are ready: make bench-lessons ARGS="--lessons 1 --minutes 60"
 bench-lessons: ui
 	$(CARGO) build --release -p starling -p starling-chaos
 	tests/run --install-only
-	STARLING_BINARY="$(CURDIR)/target/release/starling" PYTHONPATH=tests/python:tests/quality tests/.venv/bin/python tests/capacity/lessons.py $(ARGS)
+	STARLING_BINARY="$(CURDIR)/target/release/starling" PYTHONPATH=tests/quality tests/.venv/bin/python tests/capacity/lessons.py $(ARGS)
 
 ## measures a storm of resumes at an overloaded node; STARLING_BINARY=FILE skips the build
 bench-resumes: $(if $(STARLING_BINARY),,release)
 	tests/run --install-only
-	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" PYTHONPATH=tests/python tests/.venv/bin/python tests/capacity/resumes.py $(ARGS)
+	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" tests/.venv/bin/python tests/capacity/resumes.py $(ARGS)
 
 ## measures sound at up to four times a node's limit: make overload LIVEKIT_SERVER=FILE; STARLING_BINARY=FILE skips the build
 overload: $(if $(STARLING_BINARY),,release)
@@ -106,10 +110,10 @@ overload: $(if $(STARLING_BINARY),,release)
 ## runs three nodes for two hours through faults, and fails if their resources keep growing: make soak MINUTES=30; STARLING_BINARY=FILE skips the build
 soak: $(if $(STARLING_BINARY),,node)
 	tests/run --install-only
-	STARLING_BINARY="$(abspath $(or $(STARLING_BINARY),target/release/starling))" PYTHONPATH=tests/python tests/.venv/bin/python tests/soak/run.py \
+	STARLING_BINARY="$(abspath $(or $(STARLING_BINARY),target/release/starling))" tests/.venv/bin/python tests/soak/run.py \
 	  $(if $(filter command line,$(origin MINUTES)),--minutes $(MINUTES)) $(ARGS)
 
-## measures what clients notice of failures, migrations and restarts: make failover RUNS=3 ONLY=1,2; STARLING_BINARY=FILE skips the build
+## measures what clients notice of failures, migrations and restarts: make failover RUNS=3 ONLY=drain,move; STARLING_BINARY=FILE skips the build
 failover: $(if $(STARLING_BINARY),,ui)
 	$(CARGO) build --release -p starling-chaos $(if $(STARLING_BINARY),,-p starling)
 	tests/run --install-only
@@ -156,7 +160,7 @@ animation: $(if $(STARLING_BINARY),,node)
 ## writes the settings, commands and routes in docs/reference, and the pages' types; STARLING_BINARY=FILE skips the node's build
 reference: $(if $(STARLING_BINARY),,node)
 	tests/run --install-only
-	STARLING_BINARY="$(abspath $(or $(STARLING_BINARY),target/release/starling))" PYTHONPATH=tests/python:tests tests/.venv/bin/python -m reference
+	STARLING_BINARY="$(abspath $(or $(STARLING_BINARY),target/release/starling))" PYTHONPATH=tests tests/.venv/bin/python -m reference
 	UPDATE_TYPESCRIPT=1 $(CARGO) test --workspace --lib --quiet typescript_is_up_to_date
 
 fmt:

@@ -5,16 +5,13 @@ import json
 import os
 import re
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "python"))
-
-from harness import signal_client  # noqa: E402
-from harness.cluster import post  # noqa: E402
-from harness.node import Node, server_token  # noqa: E402
+from harness import signal_client
+from harness.cluster import post
+from harness.node import Node, server_token
 
 REVOCATIONS = (100, 1_000)
 ROOMS = 10

@@ -14,12 +14,9 @@ import subprocess
 import sys
 import time
 from dataclasses import dataclass
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "python"))
-
-from harness.cluster import Cluster, admin, cluster_of, metric  # noqa: E402
-from harness.node import BINARY, ROOT, free_port  # noqa: E402
+from harness.cluster import Cluster, admin, cluster_of, metric
+from harness.node import BINARY, ROOT, free_port
 
 OUTPUT = ROOT / "target/capacity"
 # The nodes share this machine's cores, so each one's own load says nothing about what it can take.

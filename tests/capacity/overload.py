@@ -7,11 +7,9 @@ import os
 import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "python"))
-
-from harness.node import ROOT  # noqa: E402
-from overload_report import HEAD, plot, row  # noqa: E402
-from overload_trial import Crowd, Trial, missed_goals, play, servers_of  # noqa: E402
+from harness.node import ROOT
+from overload_report import HEAD, plot, row
+from overload_trial import Crowd, Trial, missed_goals, play, servers_of
 
 OUTPUT = ROOT / "target/overload"
 PRESETS = ("audio", "call", "meeting", "lecture")

@@ -11,10 +11,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "python"))
-
-from harness.livekit_server import single_livekit_server  # noqa: E402
-from harness.node import BINARY, ROOT, Node  # noqa: E402
+from harness.livekit_server import single_livekit_server
+from harness.node import BINARY, ROOT, Node
 
 PRESETS = ("audio", "call", "meeting", "lecture")
 OUTPUT = ROOT / "target/capacity"

@@ -5,16 +5,13 @@ import http.client
 import json
 import os
 import statistics
-import sys
 import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "python"))
-
-from harness.cluster import admin, get, until  # noqa: E402
-from harness.node import Node, admin_token  # noqa: E402
+from harness.cluster import admin, get, until
+from harness.node import Node, admin_token
 
 SIZES = (10_000, 100_000)
 ROUNDS = 300

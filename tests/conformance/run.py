@@ -15,21 +15,18 @@ from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
 
-sys.dont_write_bytecode = True
+import servers
+import stored
+from accepted import ACCEPTED
+from clients.sdk import missing_tool
+from compare import Comparison
+from harness.node import ROOT
+from play import record, replay
+from scenarios import SCENARIOS
+from sequences import sequence, shorten
+from steps import Scenario, Step
+
 HERE = Path(__file__).resolve().parent
-sys.path.append(str(HERE.parent / "python"))
-
-import servers  # noqa: E402
-import stored  # noqa: E402
-from accepted import ACCEPTED  # noqa: E402
-from clients.sdk import build_go, missing_tool  # noqa: E402
-from compare import Comparison  # noqa: E402
-from harness.node import ROOT  # noqa: E402
-from play import record, replay  # noqa: E402
-from scenarios import SCENARIOS  # noqa: E402
-from sequences import sequence, shorten  # noqa: E402
-from steps import Scenario, Step  # noqa: E402
-
 OUTPUT = ROOT / "target/conformance"
 # Scenarios start this far apart, so that their joins do not all compete for the processor.
 START_INTERVAL_S = 0.2
@@ -108,8 +105,6 @@ async def conform(options: argparse.Namespace) -> int:
     written = [each for each in SCENARIOS if not options.only or any(text in each.name for text in options.only)]
     skipped = {each.name: f"needs {tool}" for each in written for sdk in sdks_of(each) if (tool := missing_tool(sdk))}
     written = [each for each in written if each.name not in skipped]
-    if any("go" in sdks_of(each) for each in written):
-        build_go()
     OUTPUT.mkdir(parents=True, exist_ok=True)
     async with contextlib.AsyncExitStack() as stack:
         livekit = await stack.enter_async_context(servers.livekit(options.livekit, OUTPUT / "livekit.log")) if options.livekit else None

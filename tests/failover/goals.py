@@ -1,60 +1,85 @@
 """Goals of the measurement, checked with the figures of all runs of one scenario and protocol version. Times are only
 checked on request; the smoke run leaves them out."""
 
+from dataclasses import dataclass
 from math import sqrt
 
 from figures import concealed_percent, gaps_by_node, percentile
 
-QUIET_MS = 200  # scenario 3: no packet may be lost, and a shorter silence is caused by the machine
-RTP_MS = {1: (1_000, 500), 2: (1_000, 500)}  # p95 for all clients, and for Python clients in v1
-AUDIO_GAP_MS = {1: 2_000, 2: 2_000, 3: QUIET_MS, 4: 1_000, 5: 300, 6: 300, 7: 300, 9: 300, 10: 350, 11: 450, 15: 2_000, 16: 300, 19: 2_000}
-AUDIO_GAP_MS |= {20: 1_000, 21: 1_000, 22: 1_000, 23: 5_000, 24: 1_000, 26: 1_000, 27: QUIET_MS, 28: 1_000, 29: 300, 30: 600}
-MACHINES = {20, 21, 22, 23, 24, 25, 26, 28}
+QUIET_MS = 200  # a shorter silence is caused by the machine
+RTP_MS = 1_000  # p95 until a sender's first packet goes to the new host
+PYTHON_RTP_MS = 500  # the same for Python clients in v1
 RESUMED_MS = 8_000  # Firefox has no path to the standby, and may hear nothing until its ping has timed out
 UNITED_MS = 2_000
 PACKET_MS = 20
-KEEPS_CHAT = {
-    1,
-    2,
-    3,
-    4,
-    5,
-    6,
-    7,
-    9,
-    10,
-    11,
-    12,
-    15,
-    16,
-    17,
-    18,
-    19,
-    27,
-    29,
-    30,
-} | MACHINES  # in scenario 8 the two sides of the partition cannot reach each other
-# Messages that the SDK had passed to the connection of a dead or paused server are lost with it; only messages that
-# the server received must arrive.
-DIES = {1, 2, 4, 15, 19} | MACHINES
-# With packet loss, a message may be lost if it was sent while its SCTP association restarted and the restart needed a
-# second attempt.
-LOSES = {12}
-KEEPS_IDS = {1, 2, 3, 4, 5, 6, 7, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 27, 29, 30} | MACHINES
-# Planned operations: no client may reconnect, and only the silences that the cluster added count.
-PLANNED = {5, 6, 7, 9, 10, 11, 12, 16, 18, 29}
-HICCUPS = {30}  # no client may reconnect either
-SEAMLESS = {6: 0, 9: 0, 10: 50, 11: 150, 29: 0}  # migrations without packet loss and added gaps, with their round trip, ms
-TAKEN_OVER_MS = {1: 300}  # the standby takes over 250 ms after the crash is detected, and the end of a process is detected within 50
 BYSTANDER_MS = 300  # p95 of the gaps between two clients whose nodes have not failed
 CONCEALED_PERCENT = 0.5  # between regions
 ADDED_MS = 50  # limit for the silence that a migration adds, plus the round trip
 
 
-def judge(number: int, version: str, kind: str, row: dict, timed: bool) -> list[str]:
+@dataclass(frozen=True)
+class Goal:
+    """What clients may notice of one scenario."""
+
+    # p95 of the audio gaps
+    gap_ms: int | None = None
+    keeps_ids: bool = True
+    keeps_chat: bool = True
+    keeps_packets: bool = False
+    # Messages that the SDK had passed to the connection of a dead or paused server are lost with it.
+    loses_in_flight: bool = False
+    # A message may be lost if it was sent while its SCTP association restarted, and the restart needed a second attempt.
+    is_lossy: bool = False
+    # No client may reconnect, and only the silences that the cluster added count.
+    is_planned: bool = False
+    stays_connected: bool = False
+    firefox_resumes: bool = False
+    # The round trip of a migration without packet loss and added gaps.
+    seamless_at_ms: int | None = None
+    # The standby takes over 250 ms after the crash is detected, and the end of a process is detected within 50.
+    taken_over_ms: int | None = None
+    judges_rtp: bool = False
+
+
+GOALS = {
+    "host-killed": Goal(gap_ms=2_000, loses_in_flight=True, taken_over_ms=300, judges_rtp=True),
+    "host-with-websockets-killed": Goal(gap_ms=2_000, loses_in_flight=True, judges_rtp=True),
+    "signal-node-killed": Goal(gap_ms=QUIET_MS, keeps_packets=True),
+    "host-frozen": Goal(gap_ms=1_000, loses_in_flight=True),
+    "drain": Goal(gap_ms=300, is_planned=True),
+    "move": Goal(gap_ms=300, is_planned=True, seamless_at_ms=0),
+    "rolling-restart": Goal(gap_ms=300, is_planned=True),
+    "partition": Goal(keeps_chat=False, keeps_ids=False),
+    "move-behind-nat": Goal(gap_ms=300, is_planned=True, seamless_at_ms=0),
+    "move-at-50-ms": Goal(gap_ms=350, is_planned=True, seamless_at_ms=50),
+    "move-at-150-ms": Goal(gap_ms=450, is_planned=True, seamless_at_ms=150),
+    "move-with-loss": Goal(is_planned=True, is_lossy=True),
+    "host-frozen-srtp-audit": Goal(keeps_chat=False),
+    "move-at-bad-moments": Goal(keeps_chat=False),
+    "large-room-killed": Goal(gap_ms=2_000, loses_in_flight=True),
+    "large-room-drained": Goal(gap_ms=300, is_planned=True),
+    "large-room-upgraded": Goal(),
+    "two-regions": Goal(is_planned=True),
+    "host-killed-after-move": Goal(gap_ms=2_000, loses_in_flight=True),
+    "power-loss": Goal(gap_ms=1_000, loses_in_flight=True, firefox_resumes=True),
+    "power-loss-with-websockets": Goal(gap_ms=1_000, loses_in_flight=True, firefox_resumes=True),
+    "private-link-cut": Goal(gap_ms=1_000, loses_in_flight=True, firefox_resumes=True),
+    "public-link-cut": Goal(gap_ms=5_000, loses_in_flight=True, firefox_resumes=True),
+    "power-loss-among-20": Goal(gap_ms=1_000, loses_in_flight=True, firefox_resumes=True),
+    "busy-machine": Goal(loses_in_flight=True, firefox_resumes=True),
+    "power-loss-after-new-standby": Goal(gap_ms=1_000, loses_in_flight=True, firefox_resumes=True),
+    "newcomers": Goal(gap_ms=QUIET_MS),
+    "late-power-loss": Goal(gap_ms=1_000, loses_in_flight=True, firefox_resumes=True),
+    "late-move": Goal(gap_ms=300, is_planned=True, seamless_at_ms=0),
+    "hiccups": Goal(gap_ms=600, stays_connected=True),
+}
+
+
+def judge(scenario: str, version: str, kind: str, row: dict, timed: bool) -> list[str]:
     """Goals that one row of the table misses."""
     missed = []
-    head = f"{number} {version} {kind}"
+    goal = GOALS[scenario]
+    head = f"{scenario} {version} {kind}"
 
     def must(good: bool, what: str) -> None:
         if not good:
@@ -63,36 +88,37 @@ def judge(number: int, version: str, kind: str, row: dict, timed: bool) -> list[
     if row["people"] == 0:
         return [f"{head}: nothing was measured"]
     must(row["dropped"] == 0, f"{row['dropped']} of {row['people']} clients dropped")
-    if number in KEEPS_IDS:
+    if goal.keeps_ids:
         must(row["sids"] == row["people"], f"participant sids kept by {row['sids']} of {row['people']}")
         must(row["tracks"] == row["people"], f"track sids kept by {row['tracks']} of {row['people']}")
         must(not row["unwanted"], "events " + ", ".join(f"{name} {count}" for name, count in sorted(row["unwanted"].items())))
-    if number == 3:
+    if goal.keeps_packets:
         # Without timing goals, packets lost in a silence that the machine caused are allowed.
         allowed = 0 if timed else row["people"] * QUIET_MS // PACKET_MS
         must(row["packets_lost"] <= allowed, f"{row['packets_lost']} audio packets lost")
-    if number in PLANNED | HICCUPS:
+    if goal.is_planned or goal.stays_connected:
         must(not row["reconnected"], f"{len(row['reconnected'])} clients reconnected")
-    if number in KEEPS_CHAT and kind != "crowd":
-        for name in ("lost_settled", "lost_away", "doubled") if number in DIES else ("lost_settled", "lost_away", "lost_in_flight", "doubled"):
-            allowed = row["chat"]["sent"] // 1_000 if number in LOSES else 0
+    if goal.keeps_chat and kind != "crowd":
+        for name in ("lost_settled", "lost_away", "doubled") if goal.loses_in_flight else ("lost_settled", "lost_away", "lost_in_flight", "doubled"):
+            allowed = row["chat"]["sent"] // 1_000 if goal.is_lossy else 0
             must(row["chat"][name] <= allowed, f"chat {name.replace('_', ' ')} {row['chat'][name]} of {row['chat']['sent']}")
     if timed:
-        missed += late(number, version, kind, row, head)
+        missed += late(goal, version, kind, row, head)
     return missed
 
 
-def late(number: int, version: str, kind: str, row: dict, head: str) -> list[str]:
+def late(goal: Goal, version: str, kind: str, row: dict, head: str) -> list[str]:
     """Missed timing goals."""
     missed = []
-    gap, limit = percentile(row["imposed" if number in PLANNED else "audio_gaps"], 95), AUDIO_GAP_MS.get(number)
-    if kind == "firefox" and number in MACHINES:
+    gap = percentile(row["imposed" if goal.is_planned else "audio_gaps"], 95)
+    limit = goal.gap_ms
+    if kind == "firefox" and goal.firefox_resumes:
         limit = RESUMED_MS
     listens = kind != "crowd" or row["audio_gaps"]  # only one of the two clients in a load room publishes
     if limit and listens and (gap is None or gap >= limit):
         missed.append(f"{head}: audio gap p95 {_ms(gap)}, goal < {limit} ms")
-    if number in SEAMLESS and kind != "crowd":
-        limit = ADDED_MS + SEAMLESS[number]
+    if goal.seamless_at_ms is not None and kind != "crowd":
+        limit = ADDED_MS + goal.seamless_at_ms
         sorts = [("audio gap", "imposed", "usually_imposed")] + [("video gap", "held", "usually_held")] * (kind == "chromium")
         for what, after, before in sorts:
             imposed, usually = (percentile(row[sort], 95) for sort in (after, before))
@@ -105,26 +131,25 @@ def late(number: int, version: str, kind: str, row: dict, head: str) -> list[str
         # The difference of two counts of rare events varies by the root of their sum; twice that is chance.
         if freezes > before + 2 * sqrt(before + freezes):
             missed.append(f"{head}: {freezes} freezes, and {before} in the same time without a migration")
-    if number in TAKEN_OVER_MS and kind != "crowd":
+    if goal.taken_over_ms and kind != "crowd":
         imposed = percentile(row["imposed"], 95)
-        if imposed is None or imposed >= TAKEN_OVER_MS[number]:
-            missed.append(f"{head}: imposed audio gap p95 {_ms(imposed)}, goal < {TAKEN_OVER_MS[number]} ms")
+        if imposed is None or imposed >= goal.taken_over_ms:
+            missed.append(f"{head}: imposed audio gap p95 {_ms(imposed)}, goal < {goal.taken_over_ms} ms")
         if row["reconnected"]:
             missed.append(f"{head}: {len(row['reconnected'])} clients reconnected")
-    if number in RTP_MS:
-        everybody, python = RTP_MS[number]
-        limit = python if kind == "python" and version == "v1" else everybody
+    if goal.judges_rtp:
+        limit = PYTHON_RTP_MS if kind == "python" and version == "v1" else RTP_MS
         rtp = percentile(row["rtp"], 95)
         if rtp is None or rtp >= limit or row["rtp_missing"]:
             missed.append(f"{head}: publisher's RTP at the new host p95 {_ms(rtp)} ({row['rtp_missing']} never), goal < {limit} ms")
     return missed
 
 
-def judge_notes(number: int, records: list[dict], timed: bool) -> list[str]:
+def judge_notes(scenario: str, records: list[dict], timed: bool) -> list[str]:
     """Goals that the scenario's own notes miss, independent of the clients."""
     missed = []
     for run, record in enumerate(records, 1):
-        notes, head = record["notes"], f"{number} run {record.get('run', run)}"
+        notes, head = record["notes"], f"{scenario} run {record.get('run', run)}"
         if not record["recovered"]:
             missed.append(f"{head}: not recovered at the end: {'; '.join(notes.get('missing', [])[:4])}")
         if notes.get("left"):
@@ -142,7 +167,7 @@ def judge_notes(number: int, records: list[dict], timed: bool) -> list[str]:
         for person in record["people"] if timed and "trunks" in notes else ():
             if not person.get("harm") or person["harm"]["freezes"] or concealed_percent(record, person) >= CONCEALED_PERCENT:
                 missed.append(f"{head}: {person['name']} had {person.get('harm')}, goal no freeze and < {CONCEALED_PERCENT} % of the sound concealed")
-        if number == 8:
+        if scenario == "partition":
             united = notes.get("united_s")
             if united is None:
                 missed.append(f"{head}: no single room with all participants")
@@ -150,7 +175,7 @@ def judge_notes(number: int, records: list[dict], timed: bool) -> list[str]:
                 missed.append(f"{head}: a single room {united:.1f} s after the nodes agreed on the members, goal < 2 s")
     gap = percentile(gaps_by_node(records)["others"], 95)
     if timed and gap is not None and gap >= BYSTANDER_MS:
-        missed.append(f"{number}: audio gap between other nodes p95 {_ms(gap)}, goal < {BYSTANDER_MS} ms")
+        missed.append(f"{scenario}: audio gap between other nodes p95 {_ms(gap)}, goal < {BYSTANDER_MS} ms")
     return missed
 
 

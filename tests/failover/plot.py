@@ -19,17 +19,17 @@ PLOT = ROOT / "docs/images/failures.svg"
 
 # The scenarios of the plot, in its order, each with the two lines of its label.
 FAULTS = {
-    3: ("Signal node killed", "the host lives"),
-    1: ("Host killed", "WebSockets elsewhere"),
-    2: ("Host killed", "with the WebSockets"),
-    4: ("Host frozen", "for 20 s"),
-    20: ("Host loses power", "WebSockets elsewhere"),
-    21: ("Host loses power", "with the WebSockets"),
-    26: ("Host loses power", "after a change of standby"),
-    24: ("Host loses power", "among 20 nodes"),
-    22: ("Private link cut", "clients still reach the host"),
-    23: ("Public link cut", "nodes still reach the host"),
-    8: ("Network partitioned", "for 10 s"),
+    "signal-node-killed": ("Signal node killed", "the host lives"),
+    "host-killed": ("Host killed", "WebSockets elsewhere"),
+    "host-with-websockets-killed": ("Host killed", "with the WebSockets"),
+    "host-frozen": ("Host frozen", "for 20 s"),
+    "power-loss": ("Host loses power", "WebSockets elsewhere"),
+    "power-loss-with-websockets": ("Host loses power", "with the WebSockets"),
+    "power-loss-after-new-standby": ("Host loses power", "after a change of standby"),
+    "power-loss-among-20": ("Host loses power", "among 20 nodes"),
+    "private-link-cut": ("Private link cut", "clients still reach the host"),
+    "public-link-cut": ("Public link cut", "nodes still reach the host"),
+    "partition": ("Network partitioned", "for 10 s"),
 }
 # Prefixes of the columns with times, and their keys in a row of the report.
 MEASURES = {"gap": "audio_gaps", "rtp": "rtp", "reconnected": "reconnected"}
@@ -88,7 +88,7 @@ def span(values: list[float]) -> str:
     return str(low) if low == high else f"{low}-{high}"
 
 
-def summarise(scenario: int, client: str, entries: list[dict]) -> Row | None:
+def summarise(scenario: str, client: str, entries: list[dict]) -> Row | None:
     """The row of one type of client, from the journal's entries of one scenario. None if that type took no part."""
     records = [entry["figures"] for entry in entries]
     versions = {person["version"] for record in records for person in record["people"] if person["kind"] == client}
@@ -96,7 +96,7 @@ def summarise(scenario: int, client: str, entries: list[dict]) -> Row | None:
         return None
 
     sums = [report.row(records, version, client) for version in versions]
-    row = {"scenario": str(scenario), "client": client, "runs": str(len({entry["run"] for entry in entries}))}
+    row = {"scenario": scenario, "client": client, "runs": str(len({entry["run"] for entry in entries}))}
     for measure, key in MEASURES.items():
         for name, percent in PERCENTILES.items():
             values = [percentile(each[key], percent) for each in sums if each[key]]
@@ -109,7 +109,7 @@ def summarise(scenario: int, client: str, entries: list[dict]) -> Row | None:
 
 def merge(rows: list[Row], journal: list[dict]) -> list[Row]:
     """Replaces the rows that the journal has measured, and keeps the others."""
-    merged = {(int(row["scenario"]), row["client"]): row for row in rows}
+    merged = {(row["scenario"], row["client"]): row for row in rows}
     for scenario in FAULTS:
         entries = [entry for entry in journal if entry["scenario"] == scenario]
         for client in COLOURS:
@@ -158,7 +158,7 @@ def legend(y: int) -> list[str]:
 
 def panel(rows: list[Row], measure: str, top: int) -> tuple[list[str], int]:
     """The elements of one measure's chart, and its lower edge."""
-    measured = {(int(row["scenario"]), row["client"]): found for row in rows if (found := times(row, measure))}
+    measured = {(row["scenario"], row["client"]): found for row in rows if (found := times(row, measure))}
     scenarios = [scenario for scenario in FAULTS if any((scenario, client) in measured for client in COLOURS)]
     first = top + 30
     bottom = first + FAULT_HEIGHT * len(scenarios)
@@ -173,7 +173,7 @@ def panel(rows: list[Row], measure: str, top: int) -> tuple[list[str], int]:
     for index, scenario in enumerate(scenarios):
         y = first + FAULT_HEIGHT * index
         fault, condition = FAULTS[scenario]
-        elements.append(text(16, y + 17, f"{fault} ({scenario})"))
+        elements.append(text(16, y + 17, fault))
         elements.append(text(16, y + 32, condition, MUTED))
         for line, (client, colour) in enumerate(COLOURS.items()):
             if found := measured.get((scenario, client)):

@@ -1,8 +1,9 @@
 """Priority of this process relative to the clients and nodes that it measures."""
 
 import contextlib
-import os
 from pathlib import Path
+
+from harness.programs import IS_ROOT
 
 MEASURING = 10
 CONTROLLING = -10
@@ -13,7 +14,7 @@ def session_priority(nice: int):
     """Sets the priority of this session; Linux schedules sessions before processes, and each client has its own."""
     session = Path("/proc/self/autogroup")
     previous = session.read_text().split() if session.exists() else []
-    if os.geteuid() != 0 or not previous:
+    if not IS_ROOT or not previous:
         yield  # the priority could not be restored; or the kernel has no session priorities, as an empty file shows
         return
     session.write_text(str(nice))

@@ -8,16 +8,11 @@ last received packets.
 import asyncio
 import logging
 import os
-import sys
 import time
-from pathlib import Path
 
+from harness.sdk_client import SAMPLE_RATE, SdkClient, serve
 from livekit import rtc
 from livekit.rtc import _ffi_client
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "python"))
-
-from harness.sdk_client import SAMPLE_RATE, SdkClient, serve  # noqa: E402
 
 POLL_S = 0.4
 CHAT_S = 0.2

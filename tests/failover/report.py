@@ -96,20 +96,20 @@ def line(scenario, version: str, kind: str, runs: int, found: dict) -> str:
     )
     harm = harm or f"{found['packets_lost']} packets"
     return (
-        f"| {scenario.number} | {scenario.title} | {version} | {kind} | {runs} | {three(found['audio_gaps'])} | {three(found['usual'])} | {three(found['imposed'])} | {three(found['usually_imposed'])} | {harm} | {three(found['played'])} "
+        f"| {scenario.name} | {scenario.title} | {version} | {kind} | {runs} | {three(found['audio_gaps'])} | {three(found['usual'])} | {three(found['imposed'])} | {three(found['usually_imposed'])} | {harm} | {three(found['played'])} "
         f"| {three(found['video_gaps'])} | {three(found['held'])} | {three(found['usually_held'])} | {three(found['rtp'])} | {three(found['reconnected'])} "
         f"| {found['sids']}, {found['tracks']} of {found['people']}{gone} | {found['full']} | {unwanted} | {chat} |"
     )
 
 
 def healed(records: list[dict]) -> str:
-    """Times of scenario 8, milliseconds."""
+    """Times of the partition, milliseconds."""
     times = {name: [record["notes"][name] * 1000 for record in records if record["notes"].get(name) is not None] for name in ("healed_s", "united_s")}
     return f"end of the partition → members agreed {three(times['healed_s'])} ms; members agreed → one room with all participants {three(times['united_s'])} ms"
 
 
 def by_node(records: list[dict]) -> list[str]:
-    """Audio gaps of scenarios 15 and 16."""
+    """Audio gaps of a room on several nodes."""
     lines = []
     for has_root, whose in ((True, "the root's"), (False, "a subroom's")):
         gaps = gaps_by_node([record for record in records if record["notes"].get("has_root") == has_root])
@@ -121,7 +121,7 @@ def by_node(records: list[dict]) -> list[str]:
 
 
 def across_regions(records: list[dict]) -> list[str]:
-    """Results of scenario 18, one line for each run."""
+    """Results of a room in two regions, one line for each run."""
     lines = []
     for record in (each for each in records if "trunks" in each["notes"]):
         people = [

@@ -1,6 +1,6 @@
 """Measures the cost of failures: runs scenarios with each protocol version and client, and writes a table and a journal. Exit code 1 if a goal is missed.
 
-usage: run.py [--runs N] [--only 1,2] [--versions v1,v0] [--clients chromium,python] [--smoke] [--no-nat] [--output FOLDER]
+usage: run.py [--runs N] [--only drain,move] [--versions v1,v0] [--clients chromium,python] [--smoke] [--no-nat] [--output FOLDER]
 """
 
 import argparse
@@ -14,25 +14,21 @@ import sys
 import time
 from pathlib import Path
 
+import goals
 import pytest
-
-HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "python")]
-
-import goals  # noqa: E402
-import report  # noqa: E402
-from agents import start_agent  # noqa: E402
-from figures import run_figures  # noqa: E402
-from harness.node import BINARY, ROOT  # noqa: E402
-from harness.sdk_program import SdkProgram  # noqa: E402
-from priority import MEASURING, session_priority  # noqa: E402
-from scenarios import SCENARIOS, Scenario  # noqa: E402
-from stage import Size, Stage  # noqa: E402
-from testbed import NoSuchCommand  # noqa: E402
+import report
+from agents import start_agent
+from figures import run_figures
+from harness.node import BINARY, ROOT
+from harness.sdk_program import SdkProgram
+from priority import MEASURING, session_priority
+from scenarios import SCENARIOS, Scenario
+from stage import Size, Stage
+from testbed import NoSuchCommand
 
 RUN_S = 300  # timeout of a run; twice that if one run has all repetitions
 CLOSE_S = 60
-UNTIL = float(os.environ.get("STARLING_TESTS_UNTIL", "inf"))  # seconds since the Unix epoch; later scenarios are skipped
+NAMES = [scenario.name for scenario in SCENARIOS]
 PRECISION = (
     "RTP gap: the longest time without an audio packet of one sender at one receiver on the wire, from the fault to the end of the run; `usual` is the same "
     "before the fault. `imposed` is the part that the sender's own longest pause at that time does not explain, and `usually` the same before the fault: "
@@ -69,27 +65,26 @@ class Measurement:
         missed_before, started, records = len(self.missed), time.monotonic(), []
         runs, skipped = 1 if scenario.once else self.arguments.runs, None
         try:
-            if time.time() > UNTIL:
-                pytest.skip("skipped: the time limit of --minutes was over")
             await stage.open()
             for number in range(1, runs + 1):
                 records += await self.run(scenario, stage, number)
         except NoSuchCommand as error:
-            self.missed.append(f"{scenario.number}: {error}")
+            self.missed.append(f"{scenario.name}: {error}")
         except pytest.skip.Exception as error:
             skipped = str(error)
         except Exception as error:  # noqa: BLE001 - the cluster failed: the other scenarios continue
-            self.missed.append(f"{scenario.number}: {type(error).__name__}: {str(error)[:600]}")
+            self.missed.append(f"{scenario.name}: {type(error).__name__}: {str(error)[:600]}")
         finally:
             await _bounded(stage.close())
         if not skipped:
             self.tell(scenario, records)
         self.results.append(
             {
-                "name": f"{scenario.number} {scenario.title}",
+                "name": scenario.name,
                 "seconds": round(time.monotonic() - started, 1),
                 "skipped": skipped,
                 "missed": self.missed[missed_before:],
+                "imposed_ms": {kind: imposed_gaps(records, self.arguments.versions, kind) for kind in self.arguments.clients},
             }
         )
         self.write()
@@ -106,19 +101,19 @@ class Measurement:
                 figures.append(found)
                 self.journal.write(
                     json.dumps(
-                        {"scenario": scenario.number, "run": number, "front": stage.testbed.load_balancer.health_log(), "figures": found, "raw": raw}
+                        {"scenario": scenario.name, "run": number, "front": stage.testbed.load_balancer.health_log(), "figures": found, "raw": raw}
                     )
                     + "\n"
                 )
                 self.journal.flush()
-            self.keep_logs(f"{scenario.number}-{number}", stage)
+            self.keep_logs(f"{scenario.name}-{number}", stage)
         except NoSuchCommand, pytest.skip.Exception:
             raise
         except Exception as error:  # noqa: BLE001 - every failure of a run is a result
-            self.missed.append(f"{scenario.number} run {number}: {type(error).__name__}: {str(error)[:400]}")
-            self.keep_logs(f"{scenario.number}-{number}", stage, str(error))
-        self.missed += [f"{scenario.number} run {number}: {each}" for each in await stage.clear()]
-        print(f"  {scenario.number} run {number}: {time.monotonic() - started:.0f} s, {brief(figures)}", flush=True)
+            self.missed.append(f"{scenario.name} run {number}: {type(error).__name__}: {str(error)[:400]}")
+            self.keep_logs(f"{scenario.name}-{number}", stage, str(error))
+        self.missed += [f"{scenario.name} run {number}: {each}" for each in await stage.clear()]
+        print(f"  {scenario.name} run {number}: {time.monotonic() - started:.0f} s, {brief(figures)}", flush=True)
         return figures
 
     def keep_logs(self, name: str, stage: Stage, reason: str = "") -> None:
@@ -134,13 +129,13 @@ class Measurement:
         for kind, version in itertools.product(kinds, self.arguments.versions) if records else ():
             found = report.row(records, version, kind)
             self.lines.append(report.line(scenario, version, kind, runs, found))
-            self.missed += goals.judge(scenario.number, version, kind, found, timed)
-        self.missed += goals.judge_notes(scenario.number, records, timed)
-        self.remarks += [f"{scenario.number}: {line}" for line in report.by_node(records) + report.across_regions(records)]
+            self.missed += goals.judge(scenario.name, version, kind, found, timed)
+        self.missed += goals.judge_notes(scenario.name, records, timed)
+        self.remarks += [f"{scenario.name}: {line}" for line in report.by_node(records) + report.across_regions(records)]
         if scenario.soaks and records:
-            self.remarks.append(f"{scenario.number}: {records[0]['notes']['needless_takeovers']:.0f} needless takeovers in {self.size.soak_s:.0f} s")
-        if scenario.number == 8 and records:
-            self.remarks.append(f"8: {report.healed(records)}")
+            self.remarks.append(f"{scenario.name}: {records[0]['notes']['needless_takeovers']:.0f} needless takeovers in {self.size.soak_s:.0f} s")
+        if scenario.name == "partition" and records:
+            self.remarks.append(f"partition: {report.healed(records)}")
 
     def write(self) -> str:
         when = time.strftime("%Y-%m-%d", time.gmtime())
@@ -152,6 +147,11 @@ class Measurement:
         (self.arguments.output / "report.md").write_text(text)
         (self.arguments.output / "results.json").write_text(json.dumps({"results": self.results, "missed": self.missed}, indent=1))
         return text
+
+
+def imposed_gaps(records: list[dict], versions: list[str], kind: str) -> list[float]:
+    """The audio gaps at one type of client, without the senders' own pauses."""
+    return [gap for version in versions for gap in report.row(records, version, kind)["imposed"]] if records else []
 
 
 def brief(figures: list[dict]) -> str:
@@ -181,9 +181,9 @@ async def measure(arguments) -> int:
     browser = await start_agent("chromium") if "chromium" in arguments.clients else None
     try:
         for scenario in SCENARIOS:
-            if scenario.number not in arguments.only if arguments.only else arguments.smoke and scenario.long:
+            if scenario.name not in arguments.only if arguments.only else arguments.smoke and scenario.long:
                 continue
-            print(f"{scenario.number} {scenario.title}", flush=True)
+            print(f"{scenario.name}: {scenario.title}", flush=True)
             if browser and not browser.alive:
                 browser = await start_agent("chromium")
             await measurement.play(scenario, browser)
@@ -197,8 +197,8 @@ async def measure(arguments) -> int:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--runs", type=int, default=10)
-    parser.add_argument("--only", type=lambda text: {int(part) for part in text.split(",") if part}, default=set())
+    parser.add_argument("--runs", type=int, help="10 by default, and 1 with --smoke")
+    parser.add_argument("--only", type=lambda text: set(text.split(",")), default=set(), metavar="NAMES", help=", ".join(NAMES))
     parser.add_argument("--versions", type=lambda text: text.split(","), default=["v1", "v0"])
     parser.add_argument(
         "--clients",
@@ -206,14 +206,15 @@ def main() -> int:
         default=["chromium", "python"],
         help="one or two of chromium, python and firefox; two clients of each",
     )
-    parser.add_argument("--smoke", action="store_true", help="each scenario once and small, without goals for times")
-    parser.add_argument("--soak-minutes", type=float, default=30, help="length of scenario 25")
-    parser.add_argument("--no-compiler", action="store_true", help="scenario 25 starts no compiler, because the machine is busy already")
+    parser.add_argument("--smoke", action="store_true", help="each scenario small, without goals for times")
+    parser.add_argument("--soak-minutes", type=float, default=30, help="length of busy-machine")
+    parser.add_argument("--no-compiler", action="store_true", help="busy-machine starts no compiler, because the machine is busy already")
     parser.add_argument("--no-nat", action="store_true", help="clients are not behind a NAT, for comparison")
     parser.add_argument("--output", type=Path, default=ROOT / "target/failover")
     arguments = parser.parse_args()
-    if arguments.smoke:
-        arguments.runs = 1
+    if unknown := arguments.only - set(NAMES):
+        parser.error(f"unknown scenario {', '.join(sorted(unknown))}; there are {', '.join(NAMES)}")
+    arguments.runs = arguments.runs or (1 if arguments.smoke else 10)
     print(f"binary {BINARY}", flush=True)
     with session_priority(MEASURING):
         return asyncio.run(measure(arguments))

@@ -1,28 +1,24 @@
-"""One node for all Python tests of a run; a test fails if the node ends."""
+"""The options of a run, and the fixtures of all subjects."""
 
-import json
+import random
+import shlex
+import sys
 import uuid
-from pathlib import Path
 
 import pytest
-from harness.node import KEY, SECRET, Node, open_node
+from harness.node import KEY, ROOT, SECRET, Node, open_node
+
+MEASURED = "measured"
 
 
 def pytest_addoption(parser):
     parser.addoption("--gate", action="store_true", help="only the tests of `make test`, which have the mark `gate`")
-    parser.addoption("--list-marks", type=Path, help="write the files of the chosen tests with their marks to this JSON file")
 
 
-def pytest_collection_finish(session):
-    if not (listing := session.config.getoption("list_marks")):
-        return
-
-    is_gate = session.config.getoption("gate")
-    files = {}
-    for item in session.items:
-        names = {mark.name for mark in item.iter_markers() if not is_gate or mark.kwargs.get("in_gate", True)}
-        files.setdefault(item.path.name, set()).update(names)
-    listing.write_text(json.dumps({name: sorted(marks) for name, marks in sorted(files.items())}))
+def pytest_xdist_setupnodes(specs):
+    """Gives each worker a network of its own."""
+    for spec in specs:
+        spec.python = shlex.join([str(ROOT / "tests/isolate"), sys.executable])
 
 
 def pytest_collection_modifyitems(config, items):
@@ -38,20 +34,33 @@ def pytest_collection_modifyitems(config, items):
     items[:] = [item for item in items if is_in_gate(item)]
 
 
-@pytest.fixture(scope="session")
-def node():
+def pytest_terminal_summary(terminalreporter):
+    """Prints the values that tests have passed to `say`."""
+    for report in (*terminalreporter.getreports("passed"), *terminalreporter.getreports("failed")):
+        lines = [text for name, text in getattr(report, "user_properties", ()) if name == MEASURED]
+        if lines:
+            terminalreporter.write_line("\n    ".join([report.nodeid, *lines]))
+
+
+@pytest.fixture(autouse=True)
+def fixed_seed():
+    random.seed(1)
+
+
+@pytest.fixture(scope="module")
+def shared_node():
     node = open_node()
     yield node
     code = node.stop()
     assert code == 0, f"the node ended with {code}:\n{node.tail()}"
 
 
-@pytest.fixture(autouse=True)
-def node_survives(node):
-    """No input may end the node."""
-    assert node.alive, "an earlier test ended the node"
-    yield
-    assert node.alive, f"this test ended the node:\n{node.tail()}"
+@pytest.fixture
+def node(shared_node):
+    """One node for the tests of a file. No input may end it."""
+    assert shared_node.alive, "an earlier test ended the node"
+    yield shared_node
+    assert shared_node.alive, f"this test ended the node:\n{shared_node.tail()}"
 
 
 @pytest.fixture
@@ -62,14 +71,9 @@ def production(monkeypatch):
 
 
 @pytest.fixture
-def say(capsys):
-    """Prints a measured value, also if the test passes."""
-
-    def report(text: str) -> None:
-        with capsys.disabled():
-            print(f"\n    {text}", flush=True)
-
-    return report
+def say(request):
+    """Reports a measured value at the end of the run, also if the test passes."""
+    return lambda text: request.node.user_properties.append((MEASURED, text))
 
 
 @pytest.fixture

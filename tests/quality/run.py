@@ -17,17 +17,15 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import prepared_media
+import report
+import servers
+from figures import phase_figures, settled_s
+from harness.node import BINARY, ROOT, token
+from network import PUBLISHERS, SERVER, VIEWER, Network
+from rows import ROWS, Row
+
 HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "python")]
-
-import prepared_media  # noqa: E402
-import report  # noqa: E402
-import servers  # noqa: E402
-from figures import phase_figures, settled_s  # noqa: E402
-from harness.node import BINARY, ROOT, token  # noqa: E402
-from network import PUBLISHERS, SERVER, VIEWER, Network  # noqa: E402
-from rows import ROWS, Row  # noqa: E402
-
 TOOL = Path(os.environ.get("STARLING_CHAOS", Path(BINARY).with_name("starling-chaos")))
 ROOM = "quality"
 PUBLISH_S = 3  # all publishers have joined then

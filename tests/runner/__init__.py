@@ -1,1 +1,1 @@
-"""Parts of `tests/run`: installation, deterministic tests, stories and the report."""
+"""Parts of `tests/run`. They run on the system's Python, which may be as old as 3.11."""

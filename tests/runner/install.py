@@ -1,110 +1,146 @@
-"""Installs the requirements of the tests: Debian packages when run as root, npm packages and a Python environment; builds the web pages."""
+"""Installs what the tests need. Without Go or micromamba their programs are left out, and tests/skips.toml allows the skips."""
 
 import os
 import shutil
-import sys
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
-from .shell import ROOT, TESTS, VENV, stream
+from .requirements import DEBIAN_SERVICES, NEXTEST, Requirements
+from .shell import ROOT, TESTS, TOOLS, VENV, Failure, must, run
 
-DEBIAN = {
-    "chromium": "chromium",
-    "curl": "curl",
-    "ffmpeg": "ffmpeg",
-    "firefox-esr": "firefox-esr",
-    "pulseaudio": "pulseaudio",
-    "haproxy": "haproxy",
-    "ip": "iproute2",
-    "nft": "nftables",
-    "node": "nodejs",
-    "npm": "npm",
-    "promtool": "prometheus",
-    "xz": "xz-utils",
-}
-PYTHON_VERSION = ROOT / ".python-version"  # LiveKit Agents has no build for a later one
-NEXTEST = ROOT / "target/tools/nextest"
-NEXTEST_VERSION = "0.9.132"
-PATHS = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin"  # Debian's path of haproxy
+PYTHON = (ROOT / ".python-version").read_text().strip()
+GO_PROGRAMS = ("participant", "service")
 
 
-def is_newer(product: Path, *sources: Path) -> bool:
-    """True if a product exists and is not older than its sources."""
-    return product.exists() and all(product.stat().st_mtime >= source.stat().st_mtime for source in sources)
+def is_installed(folder: Path, wanted: str) -> bool:
+    stamp = folder / "installed"
+    return stamp.exists() and stamp.read_text() == wanted
 
 
-def install_debian(tools: list[str]) -> None:
-    """Installs the packages of missing tools, or prints them if this process is not root."""
-    missing = sorted({DEBIAN[tool] for tool in tools if not shutil.which(tool, path=PATHS)})
-    if missing:
-        install_packages(missing)
+@contextmanager
+def installing(folder: Path, wanted: str) -> Iterator[None]:
+    """Empties the folder, and marks it as complete at the end."""
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.parent.mkdir(parents=True, exist_ok=True)
+    yield
+    (folder / "installed").write_text(wanted)
 
 
-def install_packages(missing: list[str]) -> bool:
-    """Returns whether it has installed these Debian packages."""
-    if os.geteuid() != 0 or not shutil.which("apt-get"):
-        print(f"missing: {' '.join(missing)}; install them (Debian: apt-get install {' '.join(missing)})")
-        return False
-    stream(["apt-get", "update", "-qq"])
-    return stream(["apt-get", "install", "-y", "-qq", "--no-install-recommends", *missing], DEBIAN_FRONTEND="noninteractive")[0] == 0
+def has_debian(package: str) -> bool:
+    status = subprocess.run(["dpkg-query", "--show", "--showformat=${db:Status-Status}", package], capture_output=True, text=True, check=False)
+    return status.stdout == "installed"
 
 
-def install_npm(folder: Path) -> bool:
-    """Runs `npm ci`, unless the installed packages match the lock file."""
-    if is_newer(folder / "node_modules/.package-lock.json", folder / "package-lock.json"):
-        return True
-    return stream(["npm", "ci", "--no-audit", "--no-fund"], folder)[0] == 0
+def install_debian(packages: list[str]) -> None:
+    if not shutil.which("apt-get"):
+        print(f"The tests need the programs of these Debian packages: {' '.join(packages)}")
+        return
+
+    missing = [package for package in packages if not has_debian(package)]
+    if not missing:
+        return
+    if os.geteuid() != 0 and not shutil.which("sudo"):
+        raise Failure(f"run as root: apt-get install --no-install-recommends {' '.join(missing)}")
+
+    # With SYSTEMD_OFFLINE, the packages start no service.
+    as_root = [*(["sudo"] if os.geteuid() else []), "env", "DEBIAN_FRONTEND=noninteractive", "SYSTEMD_OFFLINE=1"]
+    run([*as_root, "apt-get", "update", "-qq"])
+    must([*as_root, "apt-get", "install", "-y", "-qq", "-oDPkg::Lock::Timeout=300", "--no-install-recommends", *missing])
+    for service in (DEBIAN_SERVICES[package] for package in missing if package in DEBIAN_SERVICES):
+        run([*as_root, "systemctl", "--quiet", "disable", service])
+
+
+def install_npm(folder: Path) -> None:
+    stamp = folder / "node_modules/.package-lock.json"
+    if not stamp.exists() or stamp.stat().st_mtime < (folder / "package-lock.json").stat().st_mtime:
+        must(["npm", "ci", "--no-audit", "--no-fund"], folder)
+
+
+def install_conda(name: str, package: str) -> None:
+    folder = TOOLS / name
+    if shutil.which("micromamba") and not is_installed(folder, package):
+        with installing(folder, package):
+            must(["micromamba", "create", "-y", "-q", "-p", folder, "--override-channels", "-c", "conda-forge", package])
 
 
 def python() -> str:
-    """The interpreter of the version in `.python-version` if it is installed, or else this one."""
-    return shutil.which(f"python{PYTHON_VERSION.read_text().strip()}") or sys.executable
+    """The interpreter for the tests. LiveKit Agents has no build for a later version."""
+    name = f"python{PYTHON}"
+    # The shims of pyenv exist also for versions that it cannot start.
+    if shutil.which(name) and subprocess.run([name, "-c", "import ensurepip"], cwd=ROOT, capture_output=True, check=False).returncode == 0:
+        return name
+
+    install_conda("python", f"python={PYTHON}")
+    if found := shutil.which(name, path=TOOLS / "python/bin"):
+        return found
+    raise Failure(f"the tests need Python {PYTHON}: install uv, and run `uv python install {PYTHON}`")
 
 
-def install_python(environment: Path = VENV, requirements: Path = TESTS / "python/requirements.txt") -> bool:
-    """Creates a Python environment, unless it has the packages of `requirements`."""
-    stamp = environment / "installed"
-    if is_newer(stamp, requirements, PYTHON_VERSION):
-        return True
-    if stream([python(), "-m", "venv", "--clear", str(environment)])[0] != 0:
-        return False
-    if stream([str(environment / "bin/pip"), "install", "-q", "--disable-pip-version-check", "-r", str(requirements)])[0] != 0:
-        return False
-    stamp.touch()
-    return True
+def install_pip(folder: Path, requirements: Path) -> None:
+    wanted = f"{PYTHON}\n{requirements.read_text()}"
+    if not is_installed(folder, wanted):
+        with installing(folder, wanted):
+            must([python(), "-m", "venv", folder])
+            must([folder / "bin/pip", "install", "-q", "--disable-pip-version-check", "-r", requirements])
 
 
-def install_agents() -> bool:
-    """Installs LiveKit Agents for Node and for Python, which needs an older version of the Python SDK than the other stories."""
-    return install_npm(TESTS / "agents") and install_python(TESTS / "agents/.venv", TESTS / "agents/requirements.txt")
+def install_harness() -> None:
+    """The Python environment of the tests, in which any script can import the packages of tests/python."""
+    install_pip(VENV, TESTS / "python/requirements.txt")
+    (VENV / f"lib/python{PYTHON}/site-packages/starling.pth").write_text(f"{TESTS / 'python'}\n")
 
 
 def nextest() -> str | None:
-    """The path of cargo-nextest, if it is installed."""
-    return shutil.which("cargo-nextest") or shutil.which("cargo-nextest", path=NEXTEST / "bin")
+    return shutil.which("cargo-nextest", path=TOOLS / "nextest/bin")
 
 
-def install_nextest() -> bool:
-    """Takes conda-forge's build where micromamba is installed, because compiling nextest takes minutes."""
-    if not nextest() and shutil.which("micromamba"):
-        stream(["micromamba", "create", "-y", "-q", "-p", str(NEXTEST), "-c", "conda-forge", f"cargo-nextest={NEXTEST_VERSION}"])
+def install_nextest() -> None:
+    """Prefers conda-forge's build, because compiling nextest takes minutes."""
+    install_conda("nextest", f"cargo-nextest={NEXTEST}")
     if not nextest():
-        stream(["cargo", "install", "--debug", "--locked", "--root", str(NEXTEST), f"cargo-nextest@{NEXTEST_VERSION}"])
-    return nextest() is not None
+        must(["cargo", "install", "--debug", "--locked", "--root", TOOLS / "nextest", f"cargo-nextest@{NEXTEST}"])
 
 
-def install_all() -> bool:
-    """Installs the requirements of all stories. A story without its tool is skipped with the tool's name."""
-    install_debian(list(DEBIAN))
-    return install_npm(TESTS / "browser") and install_python() and install_agents()
+def install_go(requirements: Requirements) -> None:
+    for name, package in requirements.go.items():
+        if not is_installed(TOOLS / name, package):
+            with installing(TOOLS / name, package):
+                must(["go", "install", package], GOBIN=str(TOOLS / name / "bin"))
+    for module in requirements.go_modules:
+        must(["go", "mod", "download", module])
 
 
-def build_pages() -> str | None:
-    """Builds the web pages that the binary embeds, before cargo needs them. Returns the step that failed."""
-    folder = ROOT / "admin-ui"
-    sources = [path for path in folder.rglob("*") if path.is_file() and not {"node_modules", "dist"} & set(path.relative_to(folder).parts)]
-    pages = sorted((folder / "dist").rglob("*.html"), key=lambda page: page.stat().st_mtime)
-    if not install_npm(folder):
-        return "npm ci in admin-ui"
-    if not (pages and is_newer(pages[0], *sources)) and stream(["npm", "run", "build", "--silent"], folder)[0] != 0:
-        return "npm run build in admin-ui"
-    return None
+def install_tools(requirements: Requirements) -> None:
+    for name, package in requirements.conda.items():
+        install_conda(name, package)
+    for name, file in requirements.pip.items():
+        install_pip(TOOLS / name, TESTS / "python" / file)
+    for name, package in requirements.npm.items():
+        if not is_installed(TOOLS / name, package):
+            with installing(TOOLS / name, package):
+                must(["npm", "install", "--silent", "--prefix", TOOLS / name, package])
+    if shutil.which("go"):
+        install_go(requirements)
+
+
+def install_system(wanted: list[Requirements]) -> None:
+    """The steps that may need the user, so that they come before the long build."""
+    install_debian(sorted({package for each in wanted for package in each.debian}))
+    python()
+    if run([TESTS / "isolate", "true"]) != 0:
+        raise Failure("the tests need network namespaces: run them as root, or allow user namespaces")
+
+
+def install_clients(wanted: list[Requirements]) -> None:
+    """Everything that needs no root."""
+    install_harness()
+    install_npm(TESTS / "browser")
+    # LiveKit Agents needs an older version of the Python SDK than the other stories.
+    install_pip(TESTS / "agents/.venv", TESTS / "agents/requirements.txt")
+    install_npm(TESTS / "agents")
+    for requirements in wanted:
+        install_tools(requirements)
+    for name in GO_PROGRAMS if shutil.which("go") else ():
+        must(["go", "build", "-o", ROOT / f"target/go-{name}", f"./{name}"], TESTS / "go")

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from growth import judge_growth, judge_outcomes
 from harness import signal_client
-from harness.netns import need, run
+from harness.netns import run
 from harness.node import ROOT
 from livekit import api
 from livekit_api.test_webhooks import Receiver
@@ -35,7 +35,6 @@ FAULT_OFFSET_S = 6
 SLOW_ANSWER_S = 1.5
 # In the subnet of the nodes.
 RECEIVER_IP = "10.68.0.253"
-IS_ISOLATED = "STARLING_SOAK_IS_ISOLATED"
 # With the defaults, nothing would expire during the run.
 SETTINGS = {
     "room.departure_timeout": "1",
@@ -49,16 +48,9 @@ SETTINGS = {
 
 def isolate() -> None:
     """Continues in namespaces of its own, so that the telephone tests can use the same names and addresses meanwhile."""
-    if IS_ISOLATED not in os.environ:
-        need("kamailio", "kamailio")
-        need("baresip", "baresip-core")
-        need("ffmpeg", "ffmpeg")
-        need("nft", "nftables")
-        os.environ[IS_ISOLATED] = "1"
-        os.execvp("unshare", ["unshare", "--net", "--mount", sys.executable, *sys.argv])
+    if "STARLING_ISOLATED" not in os.environ:
+        os.execv(ROOT / "tests/isolate", [ROOT / "tests/isolate", sys.executable, *sys.argv])
 
-    run("mount", "--mkdir", "-t", "tmpfs", "none", "/run/netns")
-    run("ip", "link", "set", "lo", "up")
     run("ip", "address", "add", f"{RECEIVER_IP}/32", "dev", "lo")
 
 
@@ -170,8 +162,6 @@ def main() -> int:
 
     folder = arguments.output.resolve()
     if not arguments.judge_only:
-        if os.geteuid() != 0:
-            parser.error("network namespaces need root")
         isolate()
         soak(folder, arguments.minutes, arguments.rooms_per_second, arguments.fault_seconds)
     return 0 if judge(folder) else 1

@@ -8,7 +8,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "failover"))
 import plot  # noqa: E402
 
 
-def entry(scenario: int, run: int, gaps_by_version: dict[str, list[float]]) -> dict:
+def entry(scenario: str, run: int, gaps_by_version: dict[str, list[float]]) -> dict:
     """A line of the journal with one Python client for each protocol version."""
     common = {
         "kind": "python",
@@ -30,7 +30,7 @@ def test_published_plot_shows_the_published_figures() -> None:
 
 
 def test_runs_become_ranges_over_the_protocol_versions() -> None:
-    journal = [entry(1, 1, {"v0": [50, 60], "v1": [70, 80]}), entry(1, 2, {"v0": [90], "v1": [200]})]
+    journal = [entry("host-killed", 1, {"v0": [50, 60], "v1": [70, 80]}), entry("host-killed", 2, {"v0": [90], "v1": [200]})]
     (row,) = plot.merge([], journal)
     assert (row["gap_p50"], row["gap_p95"], row["gap_max"]) == ("60-80", "90-200", "200")
     assert (row["runs"], row["lost_in_flight"], row["messages"]) == ("2", "4", "40")
@@ -40,7 +40,7 @@ def test_runs_become_ranges_over_the_protocol_versions() -> None:
 
 def test_new_run_replaces_only_the_rows_that_it_measured() -> None:
     published = plot.read(plot.FIGURES)
-    merged = plot.merge(published, [entry(20, 1, {"v1": [1234]}), entry(6, 1, {"v1": [30]})])
+    merged = plot.merge(published, [entry("power-loss", 1, {"v1": [1234]}), entry("move", 1, {"v1": [30]})])
     assert len(merged) == len(published)
-    assert [(row["scenario"], row["client"]) for row in merged if row not in published] == [("20", "python")]
+    assert [(row["scenario"], row["client"]) for row in merged if row not in published] == [("power-loss", "python")]
     assert ">1,234<" in plot.draw(merged)

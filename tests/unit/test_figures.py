@@ -57,9 +57,9 @@ def test_readme_quotes_its_sources():
     (freeze,) = stated(FIREFOX, r"freeze the video in Firefox for ([\d.]+ s)")
     (behind_nat,) = stated(NAT, r"Firefox had ([\d.]+ s) of silence")
     calls = stated(CALLS, r"caller misses at most ([\d.]+) s of sound when its node drains, ([\d.]+) s when it is killed, and ([\d.]+) s")
-    killed = {"1", "2"}
-    without_power = {"20", "21", "26"}
-    cut_off = {"23"}
+    killed = {"host-killed", "host-with-websockets-killed"}
+    without_power = {"power-loss", "power-loss-with-websockets", "power-loss-after-new-standby"}
+    cut_off = {"public-link-cut"}
 
     assert re.findall(r"(?<!!)\[([^\]]*\d[^\]]*)\]\((docs/[^)]*)\)", README) == [
         (span(column(rows(ROOMS), "Starling : LiveKit")), ROOMS),
@@ -83,7 +83,7 @@ def test_readme_has_no_figure_without_a_source():
 
 
 def test_listeners_stay_connected_if_only_the_host_dies():
-    assert {row["reconnected_max"] for row in FAILURES if row["scenario"] == "1"} == {""}
+    assert {row["reconnected_max"] for row in FAILURES if row["scenario"] == "host-killed"} == {""}
 
 
 def test_sizes_follow_from_the_limits_of_the_load_test():

@@ -1,17 +1,12 @@
 """Participant of the Python SDK, for `sdk.py`. It has a process of its own, because some errors make the SDK abort."""
 
 import asyncio
-import sys
-from pathlib import Path
 from typing import Any
 
 from google.protobuf.json_format import MessageToDict
 from google.protobuf.message import Message
+from harness.sdk_client import SdkClient, emit, serve
 from livekit import rtc
-
-sys.path.append(str(Path(__file__).resolve().parents[2] / "python"))
-
-from harness.sdk_client import SdkClient, emit, serve  # noqa: E402
 
 EVENTS = """participant_connected participant_active participant_disconnected local_track_published local_track_unpublished
 local_track_subscribed track_published track_unpublished track_subscribed track_unsubscribed track_subscription_failed track_muted

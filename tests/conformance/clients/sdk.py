@@ -1,8 +1,6 @@
 """Programs that use LiveKit's SDKs. Besides its responses, each prints `event`s and its `view`."""
 
 import functools
-import shutil
-import subprocess
 import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
@@ -14,26 +12,19 @@ from harness.sdk_program import CHROMIUM, ProgramError, SdkProgram
 from .observer import STEP_S, Observer
 
 HERE = Path(__file__).resolve().parent
-
-
-@functools.cache
-def build_go() -> str:
-    binary = ROOT / "target/go-participant"
-    subprocess.run(["go", "build", "-o", str(binary), "./participant"], cwd=ROOT / "tests/go", check=True)
-    return str(binary)
+GO = ROOT / "target/go-participant"
 
 
 COMMANDS: dict[str, Callable[[], list[str | Path]]] = {
     "python": lambda: [sys.executable, str(HERE / "python_sdk.py")],
-    "go": lambda: [build_go()],
+    "go": lambda: [GO],
     "chromium": lambda: [*CHROMIUM, HERE / "page.js"],
     "node": lambda: ["node", str(HERE / "node_sdk.mjs")],
 }
-TOOLS = {"go": "go", "chromium": "chromium", "node": "node"}
 
 
 def missing_tool(sdk: str) -> str | None:
-    return TOOLS[sdk] if sdk in TOOLS and not shutil.which(TOOLS[sdk]) else None
+    return f"{GO.name}, which Go builds" if sdk == "go" and not GO.exists() else None
 
 
 class ProgramClient(Observer):

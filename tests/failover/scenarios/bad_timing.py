@@ -1,4 +1,4 @@
-"""Scenario 14: a room migrates at unfavorable moments: twice in a row, during many joins, during layer changes, and to
+"""A room migrates at unfavorable moments: twice in a row, during many joins, during layer changes, and to
 a node that crashes. Some clients may have to resume."""
 
 import asyncio

@@ -1,4 +1,4 @@
-"""Scenarios 1 to 4, 13, 19 and 30: a node crashes or is paused."""
+"""A node crashes or is paused."""
 
 import asyncio
 import signal

@@ -1,4 +1,4 @@
-"""Scenario 5: the host of many rooms is drained, and no client may be disconnected."""
+"""The host of many rooms is drained, and no client may be disconnected."""
 
 import asyncio
 import uuid

@@ -1,4 +1,4 @@
-"""Scenarios 15 to 17: a room has a part on each node, with a client of each type, while nodes crash, drain or are upgraded."""
+"""A room has a part on each node, with a client of each type, while nodes crash, drain or are upgraded."""
 
 import asyncio
 import signal
@@ -15,7 +15,7 @@ from scenarios.rolling import PAUSE_S, restart
 
 PEOPLE = dict(zip(NAMES, (("ada", "bob"), ("cleo", "dan"), ("eva", "finn")), strict=True))
 FLAGS = dict.fromkeys(NAMES, ("--set=room.subroom_size=2",))
-LATEST_RELEASE = "9894c0e"
+LATEST_RELEASE = "291e08a"
 
 
 async def _join_at(stage, meeting: Meeting, node: str, host: str | None = None) -> None:

@@ -1,4 +1,4 @@
-"""Scenarios 20 to 24, 26 and 28: the host's machine loses power or one of its two links. No other node or client receives a reset."""
+"""The host's machine loses power or one of its two links. No other node or client receives a reset."""
 
 import asyncio
 import signal

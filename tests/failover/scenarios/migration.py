@@ -1,4 +1,4 @@
-"""Scenario 6: one room migrates between two nodes repeatedly; each migration is a sample."""
+"""One room migrates between two nodes repeatedly; each migration is a sample."""
 
 import asyncio
 import uuid

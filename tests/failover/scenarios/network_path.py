@@ -1,4 +1,4 @@
-"""Scenarios 10 to 12: rooms migrate while clients are far away, or lose packets."""
+"""Rooms migrate while clients are far away, or lose packets."""
 
 import asyncio
 import contextlib

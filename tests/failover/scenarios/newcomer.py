@@ -1,4 +1,4 @@
-"""Scenario 27: nothing fails, but a newcomer makes all clients negotiate while they keep a path to the standby."""
+"""Nothing fails, but a newcomer makes all clients negotiate while they keep a path to the standby."""
 
 import asyncio
 import uuid

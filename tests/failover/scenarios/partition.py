@@ -1,4 +1,4 @@
-"""Scenario 8: the host is cut off from the other nodes for a while; clients reach both sides."""
+"""The host is cut off from the other nodes for a while; clients reach both sides."""
 
 import asyncio
 import time

@@ -1,4 +1,4 @@
-"""Scenario 18: a room has a client in each of two regions, and the path between them is long and loses packets."""
+"""A room has a client in each of two regions, and the path between them is long and loses packets."""
 
 import asyncio
 import contextlib

@@ -1,4 +1,4 @@
-"""Scenario 7: every node in turn is restarted as a service, during a meeting."""
+"""Every node in turn is restarted as a service, during a meeting."""
 
 import asyncio
 import uuid

@@ -1,4 +1,4 @@
-"""Scenario 25: no node fails, but a compiler competes with the nodes, and their private network loses packets."""
+"""No node fails, but a compiler competes with the nodes, and their private network loses packets."""
 
 import asyncio
 import contextlib

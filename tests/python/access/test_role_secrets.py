@@ -17,9 +17,6 @@ from telephony.test_dial_in import dial_in
 
 from access.role_table import MOMENTS, SECRETS
 
-pytestmark = pytest.mark.machine
-
-
 ROOM = "maths"
 RTMP_PORT = 1935
 

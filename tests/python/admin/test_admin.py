@@ -7,8 +7,6 @@ import re
 import shutil
 import socket
 import subprocess
-import sys
-from pathlib import Path
 from urllib.parse import quote
 
 import pytest
@@ -16,6 +14,7 @@ from harness.cluster import admin, cluster_of, command, get, members, metric, ro
 from harness.node import ROOT, admin_token, free_port, token
 from harness.participant import participants
 from harness.participant import until as client_until
+from harness.programs import tool
 from harness.signal_client import Session, open_socket
 
 DEPLOY = ROOT / "deploy"
@@ -25,13 +24,6 @@ def run(node, *args: str) -> str:
     done = command(node, *args)
     assert done.returncode == 0, done.stderr
     return done.stdout
-
-
-def tool(name: str) -> str:
-    """Path of a program from the Python environment or the system; skips the test without it."""
-    beside = Path(sys.executable).parent / name
-    found = str(beside) if beside.exists() else shutil.which(name)
-    return found or pytest.skip(f"{name} is not installed")
 
 
 @pytest.mark.gate

@@ -8,8 +8,9 @@ import pytest
 from harness.certificates import DAYS, write_certificate
 from harness.cluster import get
 from harness.node import Node
+from harness.programs import tool
 
-from admin.test_admin import DEPLOY, dashboard_rules, tool
+from admin.test_admin import DEPLOY, dashboard_rules
 
 pytestmark = pytest.mark.gate
 RATE = re.compile(r"\b(?:increase|i?rate|changes|delta)\((\w+)(?:{(.*?)})?\[")

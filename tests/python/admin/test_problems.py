@@ -10,15 +10,14 @@ from types import SimpleNamespace
 
 import pytest
 from harness.cluster import Cluster, admin, answers, command, get, until
-from harness.netns import need, run
+from harness.netns import run
 from harness.node import BINARY, free_port
 from harness.process import Process
+from harness.programs import need, tool
 from harness.wrong_clock import WrongClock
 from storage.s3 import s3_server
 
-from admin.test_admin import DEPLOY, tool
-
-pytestmark = pytest.mark.machine
+from admin.test_admin import DEPLOY
 
 LONG_S = 120
 # The node, the words of the status and the page, and the alert with its label.

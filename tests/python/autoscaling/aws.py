@@ -1,29 +1,22 @@
-"""The AWS CLI and cfn-lint, installed at their first use, and moto in place of AWS."""
+"""The AWS CLI and cfn-lint, and moto in place of AWS."""
 
 import json
 import os
 import socket
 import subprocess
-import sys
 from pathlib import Path
 
-from harness.node import ROOT, free_port
+from harness.node import free_port
 from harness.process import Process
+from harness.programs import installed
 
-TOOLS = ROOT / "target/aws"
-REQUIREMENTS = Path(__file__).with_name("requirements-aws.txt")
 # moto loads its data of EC2 at the first request, which takes many seconds of CPU.
 ANSWER_S = 300
 
 
 def tool(name: str) -> Path:
     """They have an environment of their own, because the CLI fixes the version of botocore."""
-    stamp = TOOLS / "installed"
-    if not stamp.exists() or stamp.read_text() != REQUIREMENTS.read_text():
-        subprocess.run([sys.executable, "-m", "venv", TOOLS], check=True)
-        subprocess.run([TOOLS / "bin/pip", "install", "-q", "--disable-pip-version-check", "-r", REQUIREMENTS], check=True)
-        stamp.write_text(REQUIREMENTS.read_text())
-    return TOOLS / "bin" / name
+    return installed(f"aws/bin/{name}", f"{name} from requirements-aws.txt")
 
 
 def variables(port: int) -> dict[str, str]:

@@ -13,15 +13,15 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from harness.netns import need
 from harness.node import KEY, SECRET, Node, free_port
 from harness.process import Process
+from harness.programs import need
 from installation.test_package import booted, package  # noqa: F401
 
 from autoscaling.autoscale_commands import COMMANDS, Command, await_unit, first_boot, members, states, yaml_with_keys
 from autoscaling.aws import Moto, tool, variables
 
-pytestmark = [pytest.mark.timeout(900), pytest.mark.machine]
+pytestmark = pytest.mark.timeout(900)
 
 TEMPLATE = COMMANDS / "cloudformation.yaml"
 STACK, GROUP, MOST = "demo", "demo-rooms", 3

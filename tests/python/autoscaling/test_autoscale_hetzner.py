@@ -8,15 +8,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.cluster import address
-from harness.netns import need
 from harness.node import Node
+from harness.programs import need
 from installation.test_package import booted, package  # noqa: F401
 
 from autoscaling.autoscale_commands import Command, await_unit, first_boot, members, yaml_with_keys
 from autoscaling.hetzner_api import TOKEN, HetznerApi, error
-
-pytestmark = pytest.mark.machine
-
 
 SERVER = {"server_type": "ccx13", "image": "debian-12", "networks": [4], "labels": {"team": "video"}}
 POOL = {"starling-pool": "starling-rooms"}

@@ -11,7 +11,7 @@ from installation.test_package import booted, package  # noqa: F401
 
 from autoscaling.autoscale_commands import ROLES, await_unit, members, states, yaml_with_keys
 
-pytestmark = [pytest.mark.timeout(900), pytest.mark.machine]
+pytestmark = pytest.mark.timeout(900)
 
 COMMAND = "/usr/lib/starling/autoscale/systemd"
 CONFIGURATION = "/etc/starling/node.yaml"

@@ -6,9 +6,6 @@ import pytest
 from harness.cluster import Cluster, members, metric, serving, until
 from harness.netns import Namespaces
 
-pytestmark = pytest.mark.machine
-
-
 NODES = 10
 LOSS_PERCENT, LOSS_S = 20, 60
 KNOWN_S, CUT_S, HEALED_S = 4.0, 20, 2.0

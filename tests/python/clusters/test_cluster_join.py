@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 from harness.cluster import Cluster, address, admin, cluster_of, get, members, metric, rooms, serving, until
-from harness.netns import need
 from harness.node import BINARY, Node, admin_token, free_port, token
+from harness.programs import need
 from harness.signal_client import Session
 
 JOIN_S = 1.0

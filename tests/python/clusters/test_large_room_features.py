@@ -18,7 +18,7 @@ from streaming.test_streams import ROOMY, SMALL, is_live, live, status, stop
 
 from clusters.large_room import HOSTS, NODES, ONE_EACH, all_hear_each_other, all_speak, hosts, identities, only_heard_by, server_api, spread
 
-pytestmark = pytest.mark.alone
+pytestmark = pytest.mark.timed
 
 
 TONES_HZ = {"ada": 400, "bob": 900, "cem": 1_500}

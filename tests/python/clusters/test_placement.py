@@ -13,7 +13,7 @@ from harness.node import Node, admin_token, server_token, token
 from harness.signal_client import Session
 from load.test_load_test import LoadTest, room_service, sessions
 
-pytestmark = pytest.mark.alone
+pytestmark = pytest.mark.timed
 
 NODES = ("one", "two", "three")
 EIGHT_CORES = ("--capacity", "8000m,1000Mbps")

@@ -13,8 +13,6 @@ from harness.node import KEY, SECRET, server_token, token
 from harness.participant import Participant, joined, until
 from livekit import api, rtc
 
-pytestmark = pytest.mark.invariant
-
 NAMES = ("one", "two", "three")
 ROOM = "meeting"
 # Of these moves, the ones between the next two numbers happen while a client resumes.

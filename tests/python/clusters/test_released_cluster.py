@@ -24,7 +24,7 @@ sys.path.append(str(Path(__file__).resolve().parents[2] / "failover"))
 from figures import UNWANTED  # noqa: E402
 from python_agent import Participant, leave_logs_to_the_library, now_ms  # noqa: E402
 
-pytestmark = pytest.mark.alone
+pytestmark = pytest.mark.timed
 
 
 OLD, NEW = ("old-1", "old-2"), "new"

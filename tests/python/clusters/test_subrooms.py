@@ -33,9 +33,6 @@ from clusters.large_room import (
 )
 from clusters.test_regions import distant_port
 
-pytestmark = pytest.mark.machine
-
-
 # An empty subroom ends after 10 s.
 SHRINK_S = 30
 REJOIN_S = 45

@@ -13,15 +13,13 @@ from pathlib import Path
 import numpy as np
 import pytest
 from harness.cluster import Cluster, answers, command, get, members, metric, operate, post, rooms, serving
-from harness.netns import Namespaces, need, run
+from harness.netns import Namespaces, run
 from harness.node import Node, server_token, token
 from harness.participant import Participant, until
+from harness.programs import need
 from harness.released import Release, releases_with
 from livekit import rtc
 from networking.haproxy import haproxy
-
-pytestmark = pytest.mark.machine
-
 
 NET = "10.74.0"
 NAMES = ("one", "two", "three")

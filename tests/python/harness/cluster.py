@@ -13,10 +13,8 @@ from pathlib import Path
 import pytest
 
 from harness.node import BINARY, Node, admin_token, cluster_key
+from harness.process import PATIENCE_S
 
-PATIENCE_S = 15
-ANSWER_S = 10
-OPERATION_S = 60  # the response comes at the end of a migration or drain
 POLL_S = 0.02
 
 
@@ -31,7 +29,7 @@ def until(what: str, probe, seconds: float = PATIENCE_S):
         time.sleep(POLL_S)
 
 
-def request(node, method: str, path: str, headers: dict | None = None, body: str | None = None, seconds: float = ANSWER_S) -> tuple[int, str, dict]:
+def request(node, method: str, path: str, headers: dict | None = None, body: str | None = None, seconds: float = PATIENCE_S) -> tuple[int, str, dict]:
     """Status, body and headers of the response."""
     with contextlib.closing(http.client.HTTPConnection(node.address, timeout=seconds)) as connection:
         connection.request(method, path, body, headers or {})
@@ -43,7 +41,7 @@ def get(node, path: str, token: str | None = None) -> tuple[int, str, dict]:
     return request(node, "GET", path, {"Authorization": f"Bearer {token}"} if token else {})
 
 
-def post(node, path: str, token: str, body: dict, seconds: float = OPERATION_S) -> tuple[int, str]:
+def post(node, path: str, token: str, body: dict, seconds: float = PATIENCE_S) -> tuple[int, str]:
     """Status and body of the response to a JSON request."""
     return request(node, "POST", path, {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}, json.dumps(body), seconds)[:2]
 
@@ -69,7 +67,7 @@ def operate(node, part: str, **body) -> dict:
     return json.loads(answer)
 
 
-def command(node, *words: str, prefix: tuple[str, ...] = (), seconds: float = OPERATION_S) -> subprocess.CompletedProcess:
+def command(node, *words: str, prefix: tuple[str, ...] = (), seconds: float = PATIENCE_S) -> subprocess.CompletedProcess:
     """Runs `starling WORDS…` with the address of a node."""
     words = (*prefix, BINARY, *words, "--url", f"http://{node.address}", "--dev")
     return subprocess.run(words, capture_output=True, text=True, timeout=seconds, check=False)
@@ -148,7 +146,7 @@ class Cluster:
         """Starts a node that has to end with exit code 1; returns its log."""
         node = Node(self.flags(name, self.seeds() if seeds is None else seeds, *args), prefix, wait=False)
         try:
-            assert node.process.wait(20) == 1, node.tail()
+            assert node.process.wait(PATIENCE_S) == 1, node.tail()
             return node.tail()
         finally:
             node.stop()

@@ -1,13 +1,14 @@
-"""Nodes in network namespaces on one bridge, with packet loss and partitions; needs root."""
+"""Nodes in network namespaces on one bridge, with packet loss and partitions."""
 
 import contextlib
 import os
-import shutil
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+
+from harness.programs import need
 
 NET = "10.77.0"
 PRIVATE_NET = "10.76.0"
@@ -19,24 +20,13 @@ def run(*command: str, check: bool = True, given: str | None = None) -> subproce
     return done
 
 
-def need(tool: str, package: str, find: Callable = shutil.which) -> None:
-    """Installs a Debian package, or skips the test."""
-    if find(tool):
-        return
-    if shutil.which("apt-get"):
-        run("apt-get", "update", "-qq", check=False)
-        run("apt-get", "install", "-y", "-oDPkg::Lock::Timeout=300", "-qq", "--no-install-recommends", package, check=False)
-    if not find(tool):
-        pytest.skip(f"needs {tool} (Debian package {package})")
-
-
 class Namespaces:
     """`count` namespaces with one address each; this process reaches all of them over the bridge. Two sets at the same
     time need different tags and networks. With `two_links`, each also has a private address, which only the other namespaces reach."""
 
     def __init__(self, count: int, tag: str = "starl", net: str = NET, two_links: bool = False) -> None:
         if os.geteuid() != 0:
-            pytest.skip("needs root for network namespaces")
+            pytest.skip("needs root for network namespaces, or tests/isolate")
         need("ip", "iproute2")
         need("nft", "nftables")
         self.tag, self.bridge = tag, f"{tag}br"

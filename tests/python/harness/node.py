@@ -5,9 +5,9 @@ import contextlib
 import errno
 import hashlib
 import hmac
+import itertools
 import json
 import os
-import secrets
 import socket
 import subprocess
 import tempfile
@@ -21,8 +21,9 @@ ROOT = Path(__file__).resolve().parents[3]
 BINARY = os.environ.get("STARLING_BINARY", str(ROOT / "target/debug/starling"))
 KEY, SECRET = "devkey", "secret"
 # Below Linux's ephemeral ports, one of which any connection could take before the server has opened it.
-PORTS = range(10_100, 23_000)
-PORTS_GIVEN: set[int] = set()
+# They are apart, because a node with several media workers can also take the ports that follow its own.
+PORTS = range(10_100, 23_000, 16)
+NEXT_PORTS = itertools.cycle(PORTS)
 # Nodes outside development mode would refuse the secret of the tests.
 os.environ["STARLING_TEST_SECRETS"] = "1"
 
@@ -39,13 +40,8 @@ def is_free(kind: socket.SocketKind, port: int) -> bool:
 
 
 def free_port(kind: socket.SocketKind, count: int = 1) -> int:
-    """Returns the first of `count` unused loopback ports, different ones each time: a node may not have opened its ports yet."""
-    while True:
-        first = secrets.choice(PORTS)
-        ports = range(first, first + count)
-        if PORTS_GIVEN.isdisjoint(ports) and all(is_free(kind, port) for port in ports):
-            PORTS_GIVEN.update(ports)
-            return first
+    """Returns the first of `count` loopback ports, in a fixed order. Outside tests/isolate, others may have some of them."""
+    return next(first for first in NEXT_PORTS if all(is_free(kind, port) for port in range(first, first + count)))
 
 
 class Node(Process):

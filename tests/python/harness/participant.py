@@ -9,13 +9,13 @@ import numpy as np
 from livekit import rtc
 
 from harness.node import token
+from harness.process import PATIENCE_S
 from harness.sdk_client import SAMPLE_RATE, SdkClient, serve
 
 FRAME_SAMPLES = SAMPLE_RATE // 100
 WIDTH, HEIGHT, FPS = 320, 180, 10
 FLASH_FPS = 30
 SOUND_CARD_S = 0.1  # buffer of a sound card
-PATIENCE_S = 15
 EVENTS = "participant_connected participant_disconnected track_muted track_unmuted reconnecting reconnected disconnected track_unsubscribed".split()
 
 

@@ -5,7 +5,8 @@ import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-START_S = 20
+# The one limit for anything that has to happen. Only tests with the mark `timed` judge how long it takes.
+PATIENCE_S = 60
 STOP_S = 10
 POLL_S = 0.01
 
@@ -20,7 +21,7 @@ class Process:
             self.process = subprocess.Popen(command, **{"stdin": subprocess.DEVNULL, "stdout": output, "stderr": subprocess.STDOUT, **options})
         self.pid = self.process.pid
 
-    def await_ready(self, what: str, probe: Callable, seconds: float = START_S):
+    def await_ready(self, what: str, probe: Callable, seconds: float = PATIENCE_S):
         """Polls `probe` until it returns something truthy; returns the result. A server that does not get ready is stopped."""
         end = time.monotonic() + seconds
         while self.alive and time.monotonic() < end:

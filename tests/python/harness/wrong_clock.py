@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from harness.netns import need
+from harness.programs import need
 
 
 class WrongClock:

@@ -9,10 +9,9 @@ from pathlib import Path
 import requests
 from harness.certificates import write_certificate
 from harness.cluster import until
-from harness.conda_forge import program
-from harness.node import ROOT, free_port
+from harness.node import free_port
+from harness.programs import conda_program
 
-TOOLS = ROOT / "target/kubernetes"
 START_S = 120
 ANSWER_S = 30
 TOKEN = "token-of-the-test"
@@ -44,20 +43,20 @@ class ControlPlane:
 
         self.start("etcd", "etcd", f"--data-dir={folder}/etcd", f"--listen-client-urls={store}", f"--advertise-client-urls={store}",
                    f"--listen-peer-urls={peers}", f"--initial-advertise-peer-urls={peers}", f"--initial-cluster=default={peers}")  # fmt: skip
-        self.start("kube-apiserver", "kubernetes-server", f"--etcd-servers={store}", "--bind-address=127.0.0.1", f"--secure-port={port}",
+        self.start("kube-apiserver", "kubernetes", f"--etcd-servers={store}", "--bind-address=127.0.0.1", f"--secure-port={port}",
                    "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", "--service-cluster-ip-range=198.51.100.0/24",
                    f"--tls-cert-file={self.certificate}", f"--tls-private-key-file={key}", f"--token-auth-file={folder}/tokens.csv",
                    f"--service-account-issuer={self.url}", f"--service-account-key-file={signing_key}",
                    f"--service-account-signing-key-file={signing_key}")  # fmt: skip
         until("the API server is ready", self.is_ready, START_S)
-        self.start("kube-controller-manager", "kubernetes-server", f"--kubeconfig={self.kubeconfig}", f"--controllers={CONTROLLERS}",
+        self.start("kube-controller-manager", "kubernetes", f"--kubeconfig={self.kubeconfig}", f"--controllers={CONTROLLERS}",
                    "--leader-elect=false", "--secure-port=0", "--horizontal-pod-autoscaler-sync-period=1s")  # fmt: skip
         self.request("POST", "/api/v1/nodes", {"metadata": {"name": MACHINE}})
         until("the controllers run", lambda: self.items("serviceaccounts"), START_S)
 
     def start(self, name: str, package: str, *flags: str) -> None:
         with (self.folder / f"{name}.log").open("wb") as log:
-            process = subprocess.Popen([program(name, package), *flags], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            process = subprocess.Popen([conda_program(name, package), *flags], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.processes[name] = process
         self.running.callback(process.wait)
         self.running.callback(process.kill)

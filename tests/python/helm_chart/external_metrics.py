@@ -12,11 +12,11 @@ from urllib.parse import parse_qs, urlsplit
 
 import requests
 import yaml
-from admin.test_admin import tool
 from harness.certificates import write_certificate
 from harness.cluster import answers, until
 from harness.node import ROOT, ExternalNode, free_port
 from harness.process import Process
+from harness.programs import tool
 
 from helm_chart.control_plane import ANSWER_S, ControlPlane
 

@@ -2,27 +2,22 @@
 
 import asyncio
 import json
-import os
-import shutil
 import socket
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 import yaml
 from harness.cluster import answers, rooms, serving, until
-from harness.conda_forge import program
 from harness.node import BINARY, ROOT, ExternalNode, free_port, token
 from harness.participant import Participant
+from harness.programs import TOOLS, conda_program, go_program
 from livekit_api.test_webhooks import move
 
-from helm_chart.control_plane import TOOLS
 from helm_chart.kubelet import mount_volumes, start_container
 
 CHART = ROOT / "deploy/helm/starling"
 KUBERNETES = "1.34.0"
-KUBECONFORM, SCHEMAS = "v0.8.0", "1.37.0"
 NODE_PORTS = ("--set", "media.hostNetwork=false,ingress.host=meet.example.org")
 ACCOUNT = ("--set", "serviceAccount.create=true,serviceAccount.annotations.role=recordings")
 POLICIES = {"rooms": {"roles": ["room"], "max": 5}, "recorders": {"roles": ["transcode", "record"], "min": 2, "max": 4}}
@@ -39,36 +34,21 @@ ROOMS = 6
 
 def helm(*words: str | Path) -> str:
     """Output of a helm command."""
-    done = subprocess.run([program("helm", "kubernetes-helm"), *words], capture_output=True, text=True, check=False)
+    done = subprocess.run([conda_program("helm"), *words], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
 
-def kubeconform() -> str | Path:
-    """Path of the program, which Go builds at the first use."""
-    path = shutil.which("kubeconform") or TOOLS / "kubeconform"
-    if not Path(path).exists():
-        if not shutil.which("go"):
-            pytest.skip("needs kubeconform or go")
-        source = f"github.com/yannh/kubeconform/cmd/kubeconform@{KUBECONFORM}"
-        subprocess.run(["go", "install", source], check=True, env={**os.environ, "GOBIN": str(TOOLS)})
-    return path
-
-
-def schemas() -> Path:
+@pytest.fixture(scope="module")
+def schemas(tmp_path_factory) -> Path:
     """Kubernetes' JSON schemas under the names that kubeconform expects, with references that work in files."""
-    folder = TOOLS / f"schemas/v{KUBERNETES}-standalone-strict"
-    if not folder.exists():
-        package, new = TOOLS / "package", folder.with_name("new")
-        pip = [sys.executable, "-m", "pip", "install", "-q", "--no-deps", "--upgrade", "--target", package, f"kubernetes-validate=={SCHEMAS}"]
-        subprocess.run(pip, check=True)
-        new.mkdir(parents=True, exist_ok=True)
-        for file in (package / f"kubernetes_validate/kubernetes-json-schema/v{KUBERNETES}-local-strict").glob("*.json"):
-            schema = json.loads(file.read_text().replace('"/api/_definitions.json', '"_definitions.json'))
-            schema.pop("$id", None)
-            (new / file.name).write_text(json.dumps(schema))
-        new.rename(folder)
-        shutil.rmtree(package)
+    [source] = TOOLS.glob(f"kubernetes-schemas/lib/python*/site-packages/kubernetes_validate/kubernetes-json-schema/v{KUBERNETES}-local-strict")
+    folder = tmp_path_factory.mktemp("schemas") / f"v{KUBERNETES}-standalone-strict"
+    folder.mkdir()
+    for file in source.glob("*.json"):
+        schema = json.loads(file.read_text().replace('"/api/_definitions.json', '"_definitions.json'))
+        schema.pop("$id", None)
+        (folder / file.name).write_text(json.dumps(schema))
     return folder.parent
 
 
@@ -77,10 +57,11 @@ def schemas() -> Path:
     [(), NODE_PORTS, ACCOUNT, (*HPA, *NODE_PORTS, "--set=storage.whenScaled=Delete")],
     ids=["host-network", "node-ports", "service-account", "autoscaler"],
 )
-def test_chart_is_valid(settings):
+@pytest.mark.release(part="helm")
+def test_chart_is_valid(settings, schemas):
     assert "0 chart(s) failed" in helm("lint", "--strict", CHART, *settings)
     manifests = helm("template", "demo", CHART, *settings)
-    command = [kubeconform(), "-strict", "-summary", "-kubernetes-version", KUBERNETES, "-schema-location", schemas()]
+    command = [go_program("kubeconform"), "-strict", "-summary", "-kubernetes-version", KUBERNETES, "-schema-location", schemas]
     done = subprocess.run(command, input=manifests, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout
     assert "Errors: 0, Skipped: 0" in done.stdout

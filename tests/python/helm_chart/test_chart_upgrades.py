@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 import yaml
 from harness.cluster import until
-from harness.conda_forge import program
+from harness.programs import conda_program
 from harness.released import first_packages
 
 from helm_chart.control_plane import ANSWER_S, ControlPlane, control_plane
 from helm_chart.test_chart import CHART, HPA, KEDA, helm
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.release(part="helm"), pytest.mark.timeout(600)]
 
 NAME = "starling"
 PODS = [f"{NAME}-{number}" for number in range(3)]
@@ -94,7 +94,7 @@ def test_released_installation_is_upgraded_and_changes_its_policy_without_a_rest
     with pytest.raises(AssertionError, match=r"cannot change from OrderedReady to Parallel.*--cascade=orphan"):
         helm("upgrade", NAME, CHART, NODE_PORTS, "--set=podManagementPolicy=Parallel")
 
-    kubectl = program("kubectl", "kubernetes-client")
+    kubectl = conda_program("kubectl")
     for policy, is_accepted in (("", False), ("OrderedReady", True)):
         manifests = helm("template", NAME, CHART, NODE_PORTS, f"--set=podManagementPolicy={policy}")
         done = subprocess.run([kubectl, "apply", "--dry-run=server", "-f", "-"], input=manifests, capture_output=True, text=True, check=False)
@@ -150,7 +150,7 @@ def test_upgrade_and_rollback_keep_the_size_that_the_autoscaler_chose(kubernetes
 def keda_definition() -> dict:
     """KEDA's definition of a ScaledObject, from its Go module."""
     if not shutil.which("go"):
-        pytest.skip("needs go")
+        pytest.skip("needs KEDA's module, which Go builds")
     done = subprocess.run(["go", "mod", "download", "-json", KEDA_MODULE], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return yaml.safe_load((Path(json.loads(done.stdout)["Dir"]) / "config/crd/bases/keda.sh_scaledobjects.yaml").read_text())

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 from harness.cluster import until
-from harness.netns import need, run
+from harness.netns import run
+from harness.programs import need, need_root
 
 BOOT_S = 60
 COMMAND_S = 200
@@ -48,8 +49,7 @@ ENTER_CGROUP = 'echo $$ > "$0/cgroup.procs" && exec "$@"'
 def minimal_root(root: Path, package: Path) -> Path:
     """Creates Debian's smallest variant with apt, and systemd to boot it, from the mirror of this machine. apt's cache there has the
     dependencies of a package file, because the running system reaches no mirror."""
-    if os.geteuid() != 0:
-        pytest.skip("needs root for a system of its own")
+    need_root("a system of its own")
     need("mmdebstrap", "mmdebstrap")
     release = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
     mirrors = run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian", f"Codename: {release}").stdout.split()
@@ -65,8 +65,7 @@ class DebianSystem:
     """A running Debian system in a network namespace."""
 
     def __init__(self, name: str, prefix: tuple[str, ...], root: Path = Path("/")) -> None:
-        if os.geteuid() != 0:
-            pytest.skip("needs root for a system of its own")
+        need_root("a system of its own")
         need("systemctl", "systemd")
         mounts = [line.split() for line in Path("/proc/mounts").read_text().splitlines()]
         hierarchy = next((Path(mount[1]) for mount in mounts if mount[2] == "cgroup2"), None)

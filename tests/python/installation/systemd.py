@@ -9,8 +9,8 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from harness.netns import need
 from harness.pidfd import pidfd_open
+from harness.programs import need, need_root
 
 START_S = 15
 COMMAND_S = 100
@@ -23,8 +23,7 @@ class Manager:
     """One systemd process; its units are in the folder `units`."""
 
     def __init__(self) -> None:
-        if os.geteuid() != 0:
-            pytest.skip("needs root for a systemd of its own")
+        need_root("a systemd of its own")
         need("systemctl", "systemd")
         program = next(each for each in PROGRAMS if os.path.exists(each))
         self.directory = tempfile.TemporaryDirectory(prefix="starling-systemd-")

@@ -14,13 +14,13 @@ import pytest
 from admin.test_admin import run
 from harness.cluster import Cluster, rooms
 from harness.cluster import until as soon
-from harness.netns import need
 from harness.node import ROOT, token
 from harness.participant import HEIGHT, WIDTH, Participant, until
+from harness.programs import need
 from harness.sdk_client import SAMPLE_RATE
 from livekit import rtc
 
-pytestmark = pytest.mark.alone
+pytestmark = [pytest.mark.release(part="arm"), pytest.mark.timed]
 
 ARM_BINARY = Path(os.environ.get("STARLING_ARM_BINARY", ROOT / "target/aarch64-unknown-linux-gnu/dist/starling"))
 LIBRARIES = Path("/usr/aarch64-linux-gnu")

@@ -31,6 +31,7 @@ def files(folder: Path) -> set[Path]:
     return {path.relative_to(folder) for path in folder.rglob("*")}
 
 
+@pytest.mark.release(part="packages")
 def test_build_makes_missing_pages_and_leaves_the_sources_alone(build):
     before = files(build.sources)
     done = build()
@@ -42,6 +43,7 @@ def test_build_makes_missing_pages_and_leaves_the_sources_alone(build):
     assert not (build.output / "admin-ui/node_modules").exists()
 
 
+@pytest.mark.release(part="packages")
 def test_build_without_npm_names_it(build):
     done = build(PATH="/nowhere")
     assert done.returncode == 1

@@ -9,9 +9,8 @@ import tarfile
 from pathlib import Path
 
 import pytest
-from harness.conda_forge import program
-from harness.netns import need
 from harness.node import BINARY, ROOT
+from harness.programs import conda_program, need, need_root
 
 SCRIPTS = ["deploy/release/build", "deploy/debian/build", "deploy/image/build"]
 
@@ -28,8 +27,8 @@ def output(*command: str | Path, **variables: str) -> str:
 
 @pytest.mark.gate
 def test_workflow_and_scripts_pass_their_linters():
-    shellcheck = program("shellcheck", "shellcheck")
-    output(program("actionlint", "actionlint"), "-shellcheck", shellcheck, ".github/workflows/release.yml")
+    shellcheck = conda_program("shellcheck")
+    output(conda_program("actionlint"), "-shellcheck", shellcheck, ".github/workflows/release.yml")
     output(shellcheck, *SCRIPTS)
 
 
@@ -62,9 +61,9 @@ def test_licences_cover_what_the_binary_contains():
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.release(part="packages")
 def test_release_has_package_image_licences_and_checksums(tmp_path):
-    if os.geteuid() != 0:
-        pytest.skip("needs root for mmdebstrap")
+    need_root("mmdebstrap")
     need("mmdebstrap", "mmdebstrap")
     architecture = output("dpkg", "--print-architecture").strip()
     name = f"starling_{output(BINARY, '--version').split()[1]}_{architecture}"

@@ -12,17 +12,15 @@ from pathlib import Path
 
 import pytest
 from harness.cluster import answers, get, until
-from harness.netns import Namespaces, need, run
+from harness.netns import Namespaces, run
 from harness.node import BINARY, ROOT, ExternalNode, Node, free_port
 from harness.participant import visit
 from harness.process import Process
+from harness.programs import need, need_root
 from harness.released import first_packages
 from livekit import api
 
 from installation.debian_system import DebianSystem, minimal_root
-
-pytestmark = pytest.mark.machine
-
 
 KEY, SECRET = "mykey", "the-secret-of-the-node-in-the-image"
 STOP_S = 20
@@ -119,6 +117,7 @@ def test_upgrade_of_the_released_package_leaves_the_unit_off(package, released_p
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.release(part="packages")
 async def test_package_is_installed_upgraded_and_purged_on_minimal_debian(minimal, package, room_name):
     with booted(minimal) as system:
         assert not any(system.path(path).exists() for path in ("/usr/bin/kill", "/etc/ssl/certs/ca-certificates.crt"))
@@ -155,6 +154,7 @@ async def test_package_is_installed_upgraded_and_purged_on_minimal_debian(minima
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.release(part="packages")
 def test_installation_follows_the_operator_on_minimal_debian(minimal, package, released_package):
     with booted(minimal) as system:
         system.install(released_package)
@@ -198,10 +198,10 @@ def test_lintian_finds_no_error(package):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.release(part="packages")
 async def test_image_has_a_working_node(tmp_path, package, room_name):
     """Starts the image's command with its user and variables, in a root folder of its layers."""
-    if os.geteuid() != 0:
-        pytest.skip("needs root for chroot")
+    need_root("chroot")
     need("mmdebstrap", "mmdebstrap")
     image, root = tmp_path / "image", tmp_path / "root"
     subprocess.run([ROOT / "deploy/image/build", package, tmp_path / "starling.tar"], check=True)

@@ -13,14 +13,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from harness.netns import Namespaces, need
+from harness.netns import Namespaces
 from harness.node import BINARY, ROOT
+from harness.programs import need
 
 from installation.internet import Internet
 from installation.machine import Machine, page_blocks
-
-pytestmark = pytest.mark.machine
-
 
 PAGE = ROOT / "docs/install.md"
 NET = "198.51.100"

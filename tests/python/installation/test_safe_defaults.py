@@ -17,13 +17,14 @@ from harness.certificates import write_certificate
 from harness.cluster import get, request, until
 from harness.netns import Namespaces
 from harness.node import BINARY, KEY, ROOT, Node, admin_token, claims, free_port, server_token, sign, token
+from harness.programs import need_root
 from livekit import api
 from livekit_api.test_agent_protocol import call
 from livekit_api.test_webhooks import receiver
 from networking.test_https import tls_flags
 from recording.test_recordings import egress_api
 
-pytestmark = [pytest.mark.gate, pytest.mark.machine]
+pytestmark = pytest.mark.gate
 
 OWN_SECRET = secrets.token_urlsafe(32)
 OWN_KEYS = ("--keys", f"own: {OWN_SECRET}")
@@ -264,8 +265,7 @@ async def test_stream_keys_are_not_in_the_arguments_of_ffmpeg(room_name: str) ->
 
 
 def test_purge_keeps_the_recordings(tmp_path: Path) -> None:
-    if os.geteuid() != 0:
-        pytest.skip("needs root for a mount namespace")
+    need_root("a mount namespace")
     for file in ("etc/starling/node.yaml", "var/lib/private/starling/recordings/a.mp4", "var/lib/private/starling-nodes/one/b.mp4", "run/empty"):
         (tmp_path / file).parent.mkdir(parents=True)
         (tmp_path / file).write_text(file)

@@ -19,9 +19,6 @@ from websockets.exceptions import ConnectionClosed
 
 from installation.systemd import Manager
 
-pytestmark = pytest.mark.machine
-
-
 PARTICIPANTS = 20
 EXIT_S = 60
 PING_S = 0.02

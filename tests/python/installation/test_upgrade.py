@@ -8,15 +8,13 @@ from pathlib import Path
 
 import pytest
 from harness.cluster import serving
-from harness.netns import Namespaces, need
+from harness.netns import Namespaces
 from harness.node import BINARY, KEY, ROOT, SECRET, ExternalNode, cluster_key, token
 from harness.participant import Participant, until
+from harness.programs import need
 from harness.released import releases_with
 
 from installation.debian_system import DebianSystem
-
-pytestmark = pytest.mark.machine
-
 
 NODES = 3
 SPEAKER = "guest-of-node0"

@@ -12,9 +12,10 @@ from pathlib import Path
 
 import pytest
 from harness.cluster import until
-from harness.netns import Namespaces, need, run
+from harness.netns import Namespaces, run
 from harness.node import ROOT
 from harness.process import Process
+from harness.programs import need
 
 PASSWORD = "Term-2025!"
 PACKAGES = "php-cli php-pgsql php-xml php-mbstring php-curl php-zip php-gd php-intl php-soap postgresql"

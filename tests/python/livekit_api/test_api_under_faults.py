@@ -12,9 +12,6 @@ from livekit import api
 
 from livekit_api.api_polling import delete_during_kills, poll_during_faults
 
-pytestmark = pytest.mark.invariant
-
-
 # The last release that reported a room which it could not reach as missing.
 FAULTY_RELEASE = BINARIES / "9894c0e"
 
@@ -39,7 +36,7 @@ async def test_deleted_room_stays_deleted_when_its_host_dies(say):
     assert not counts.false, "\n".join(counts.false)
 
 
-@pytest.mark.skipif(not (FAULTY_RELEASE / "starling.xz").exists(), reason=f"needs the binary in {FAULTY_RELEASE}")
+@pytest.mark.skipif(not (FAULTY_RELEASE / "starling.xz").exists(), reason=f"no starling.xz of {FAULTY_RELEASE.name} in {BINARIES}")
 async def test_polling_finds_the_false_answers_of_a_faulty_release(say):
     counts = await poll_during_faults(Release(FAULTY_RELEASE).binary(), moves=5, kills=1, freezes=1)
     say(f"{FAULTY_RELEASE.name}, 5 moves, 1 kill, 1 freeze: {counts}")

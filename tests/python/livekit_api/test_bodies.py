@@ -35,9 +35,6 @@ from livekit_api.bodies import (
     trickle,
 )
 
-pytestmark = pytest.mark.machine
-
-
 SPARE_BYTES = 256_000_000
 # CPU time of an unoptimised node for one request.
 CPU_S = 2

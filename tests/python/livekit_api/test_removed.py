@@ -14,9 +14,6 @@ from harness.participant import until as client_until
 from harness.signal_client import Session
 from websockets.exceptions import InvalidStatus
 
-pytestmark = pytest.mark.invariant
-
-
 GIVE_UP_S = 10
 
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from types import SimpleNamespace
 
-from harness.cluster import OPERATION_S, metric, request
+from harness.cluster import PATIENCE_S, metric, request
 from harness.cutting_proxy import proxy
 from harness.node import Node, free_port
 from harness.participant import until
@@ -41,7 +41,7 @@ class Storm:
 
 def websockets(port: int) -> tuple[int, int]:
     """The node's open WebSockets, and all that it has opened."""
-    _, text, _ = request(SimpleNamespace(address=f"127.0.0.1:{port}"), "GET", "/metrics", seconds=OPERATION_S)
+    _, text, _ = request(SimpleNamespace(address=f"127.0.0.1:{port}"), "GET", "/metrics", seconds=PATIENCE_S)
     series = dict(re.findall(r"^(\S+) (\S+)$", text, re.MULTILINE))
     return round(float(series["starling_http_websockets"])), round(float(series[CONNECTED]))
 

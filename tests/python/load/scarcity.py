@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from harness.netns import Namespaces, run
 from harness.pidfd import pidfd_open
+from harness.programs import need_root
 
 GROUPS = Path("/sys/fs/cgroup")
 PERIOD_US = 100_000
@@ -22,6 +23,7 @@ class CpuLimit:
     """A control group of version 1 or 2. Commands that run behind its `prefix` have to end before it does."""
 
     def __init__(self, cores: float) -> None:
+        need_root("a control group")
         self.is_version_1 = (GROUPS / "cpu/cpu.cfs_quota_us").exists()
         try:
             self.group = Path(tempfile.mkdtemp(prefix="starling-", dir=GROUPS / "cpu" if self.is_version_1 else GROUPS))

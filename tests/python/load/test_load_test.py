@@ -17,9 +17,6 @@ from harness.node import BINARY, Node, free_port, server_token, token
 from harness.process import Process
 from networking.test_https import tls_flags
 
-pytestmark = [pytest.mark.machine, pytest.mark.alone(in_gate=False)]
-
-
 PATIENCE_S = 120
 
 
@@ -67,6 +64,7 @@ def server_for(name: str, folder: Path, monkeypatch):
         yield node, f"wss://{node.port_address('https')}", ""
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("name", ["starling-tls", "livekit"])
 async def test_a_meeting_has_three_layers_and_an_sdk_sees_its_people(name, tmp_path, monkeypatch):
     flags = "--people 4 --tiles 720,360,180 --chat-interval 300ms --duration 8s"
@@ -88,6 +86,7 @@ async def test_a_meeting_has_three_layers_and_an_sdk_sees_its_people(name, tmp_p
         assert not room_service(server, "ListRooms").get("rooms")
 
 
+@pytest.mark.timed
 def test_people_keep_their_sessions_when_the_node_of_their_only_url_stops(tmp_path):
     with cluster_of("one", "two", "three") as cluster:
         one, two = cluster.nodes["one"], cluster.nodes["two"]
@@ -102,6 +101,7 @@ def test_people_keep_their_sessions_when_the_node_of_their_only_url_stops(tmp_pa
         until("the rooms are deleted", lambda: not rooms(two))
 
 
+@pytest.mark.timed
 def test_a_removed_person_is_counted_and_a_signal_still_cleans_up(tmp_path):
     with Node() as node, LoadTest(tmp_path, f"ws://{node.address}", "--preset audio --people 3 --duration 1h") as test:
         test.await_line("measuring")
@@ -115,6 +115,7 @@ def test_a_removed_person_is_counted_and_a_signal_still_cleans_up(tmp_path):
         assert not rooms(node)
 
 
+@pytest.mark.timed
 def test_a_search_ends_where_the_server_refuses_people(tmp_path):
     flags = "--preset audio --people 4 --until-limit --step-time 1s"
     with Node(("--set", "room.max_participants=2")) as node, LoadTest(tmp_path, f"ws://{node.address}", flags) as test:
@@ -123,6 +124,7 @@ def test_a_search_ends_where_the_server_refuses_people(tmp_path):
         assert [(step["people"], step["refused"]) for step in result["steps"]] == [(4, 2), (2, 0), (3, 1)]
 
 
+@pytest.mark.timed
 def test_two_generators_share_a_room_and_a_third_with_another_secret_is_refused(tmp_path):
     address = f"127.0.0.1:{free_port(socket.SOCK_STREAM)}"
     flags = f"--preset lecture --people 5 --duration 2s --generators 2 --listen {address}"

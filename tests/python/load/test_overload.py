@@ -17,7 +17,7 @@ from load.conversation import conversation
 from load.scarcity import CpuLimit, link_of, shrink_buffers
 from load.test_load_test import LoadTest, sessions
 
-pytestmark = pytest.mark.alone
+pytestmark = pytest.mark.timed
 
 
 OVERBOOKED = ("--capacity", "64000m,100Gbps")
@@ -161,7 +161,7 @@ def test_a_node_warns_if_the_kernel_limits_its_buffers():
 @pytest.mark.parametrize("may_raise", [True, False], ids=["may-raise", "may-not"])
 def test_media_and_heartbeats_go_before_signalling(may_raise):
     if subprocess.run(["nice", "-n", "-7", "true"], capture_output=True, check=False).stderr:
-        pytest.skip("needs the privilege to raise priorities")
+        pytest.skip("needs root to raise priorities")
     with Cluster() as cluster:
         node = cluster.start("one", prefix=() if may_raise else ("setpriv", "--bounding-set", "-sys_nice", "prlimit", "--nice=0"))
         niceness = {}

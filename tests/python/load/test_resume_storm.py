@@ -5,7 +5,7 @@ import pytest
 from load.resume_storm import play
 from load.test_load_test import sessions
 
-pytestmark = [pytest.mark.alone, pytest.mark.heavy]
+pytestmark = pytest.mark.timed
 
 # The debug build needs far more CPU for a resume.
 LISTENERS = 300

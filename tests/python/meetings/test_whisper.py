@@ -18,16 +18,15 @@ import numpy as np
 import pytest
 import requests
 from harness.cluster import metric, operate
-from harness.conda_forge import TOOLS
 from harness.node import ROOT, Node, free_port
 from harness.participant import until
 from harness.process import Process
-from runner.install import install_packages
+from harness.programs import TOOLS
 
 from meetings.speech import RATE, SENTENCE, MockEndpoint, composed, recorded, samples_of, speakers, transcript
 from meetings.whisper_cpp import whisper_cpp
 
-pytestmark = pytest.mark.alone
+pytestmark = [pytest.mark.release(part="whisper"), pytest.mark.timed]
 
 
 MODEL = os.environ.get("WHISPER_MODEL", "openai/whisper-tiny")
@@ -53,7 +52,7 @@ LANGUAGES = {
 @pytest.fixture
 def sentences() -> list[tuple[str, np.ndarray, str]]:
     """Speaker, samples without the silence around them, and text."""
-    if not (LIBRIVOX.exists() and ASTERISK.exists()) and not install_packages(["pocketsphinx-testdata", "asterisk-core-sounds-en-g722"]):
+    if not (LIBRIVOX.exists() and ASTERISK.exists()):
         pytest.skip("needs pocketsphinx-testdata and asterisk-core-sounds-en-g722")
     read = re.findall(r"<s> (.*) </s> \((.*)\)", (LIBRIVOX / "transcription").read_text())
     clips = {
@@ -73,7 +72,7 @@ def sentences() -> list[tuple[str, np.ndarray, str]]:
 def whisper(tmp_path):
     """The URL of a server that has loaded its model."""
     if not shutil.which("micromamba"):
-        pytest.skip("needs micromamba")
+        pytest.skip("needs a Whisper server from conda-forge")
     port = free_port(socket.SOCK_STREAM)
     url = f"http://127.0.0.1:{port}/v1"
 
@@ -147,7 +146,7 @@ def languages() -> dict[str, np.ndarray]:
     """The samples of each speaker of `LANGUAGES`."""
     paths = {who: ASTERISK.parent / folder / "vm-nobox.g722" for who, (folder, _) in LANGUAGES.items()}
     packages = [f"asterisk-core-sounds-{language}-g722" for language in ("en", "fr", "ru")]
-    if not all(path.exists() for path in paths.values()) and not install_packages(packages):
+    if not all(path.exists() for path in paths.values()):
         pytest.skip(f"needs {', '.join(packages)}")
     return {who: samples_of(path) for who, path in paths.items()}
 

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from harness.conda_forge import TOOLS, program
 from harness.node import free_port
 from harness.process import Process
+from harness.programs import TOOLS, conda_program
 
 MAGIC = 0x67676D6C
 HYPERPARAMETERS = (
@@ -41,15 +41,8 @@ RENAMED = {
 }
 
 
-def tool(name: str, package: str) -> str | Path:
-    try:
-        return program(name, package)
-    except subprocess.CalledProcessError:
-        pytest.skip(f"needs {package}, which micromamba could not install")
-
-
 def download(model: str, name: str) -> bytes:
-    done = subprocess.run([tool("hf", "huggingface_hub"), "download", "--quiet", model, name], capture_output=True, text=True, check=False)
+    done = subprocess.run([conda_program("hf"), "download", "--quiet", model, name], capture_output=True, text=True, check=False)
     if done.returncode != 0:
         pytest.skip(f"needs {name} of the model {model}: {done.stderr[-200:]}")
     return Path(done.stdout.strip()).read_bytes()
@@ -101,7 +94,7 @@ def ggml_file(model: str) -> Path:
         with tempfile.TemporaryDirectory(dir=path.parent) as folder:
             whole, quantised = Path(folder, "f16"), Path(folder, "q8_0")
             whole.write_bytes(b"".join(parts))
-            subprocess.run([tool("whisper-quantize", "whisper.cpp"), whole, quantised, "q8_0"], capture_output=True, check=True)
+            subprocess.run([conda_program("whisper-quantize", "whisper.cpp"), whole, quantised, "q8_0"], capture_output=True, check=True)
             quantised.rename(path)
     return path
 
@@ -110,7 +103,7 @@ def ggml_file(model: str) -> Path:
 def whisper_cpp(model: str, folder: Path, *options: str):
     """The URL of a server that has loaded its model, started as docs/transcripts.md says."""
     port = free_port(socket.SOCK_STREAM)
-    command = [tool("whisper-server", "whisper.cpp"), "--model", ggml_file(model), "--host", "127.0.0.1", "--port", str(port)]
+    command = [conda_program("whisper-server", "whisper.cpp"), "--model", ggml_file(model), "--host", "127.0.0.1", "--port", str(port)]
     command += ["--inference-path", "/v1/audio/transcriptions", "--no-flash-attn", "--threads", "1", *options]
 
     def answers() -> bool:

@@ -3,7 +3,6 @@
 import base64
 import json
 import os
-import shutil
 import signal
 import socket
 import ssl
@@ -11,36 +10,23 @@ import subprocess
 import urllib.request
 from pathlib import Path
 
-import pytest
 from harness.certificates import write_certificate
 from harness.cluster import until
-from harness.node import ROOT, free_port
+from harness.node import free_port
+from harness.programs import go_program
 
 from networking.acme_proxy import AcmeProxy
 
-VERSION = "v2.10.3"
-PROGRAMS = ("pebble", "pebble-challtestsrv")
-FOLDER = ROOT / "target" / f"pebble-{VERSION}"
 # 64 bytes in base64url without padding, with both letters in which it differs from base64.
 EAB_KEY_ID, EAB_KEY = "customer-1", base64.urlsafe_b64encode(bytes(range(192, 256))).decode().rstrip("=")
-
-
-def programs() -> list[Path]:
-    """Paths of both programs, which Go builds at the first use."""
-    found = [FOLDER / name for name in PROGRAMS]
-    if not all(path.exists() for path in found):
-        if not shutil.which("go"):
-            pytest.skip("needs go")
-        sources = [f"github.com/letsencrypt/pebble/v2/cmd/{name}@{VERSION}" for name in PROGRAMS]
-        subprocess.run(["go", "install", *sources], check=True, env={**os.environ, "GOBIN": str(FOLDER)})
-    return found
 
 
 class AcmeServer:
     """Issues certificates that are valid for some seconds, and verifies every domain at one address."""
 
     def __init__(self, folder: Path, address: str, valid_s: int, requires_eab: bool = False, has_proxy: bool = False) -> None:
-        pebble, dns = programs()
+        pebble = go_program("pebble")
+        dns = go_program("pebble-challtestsrv")
         self.tls_port, self.http_port = free_port(socket.SOCK_STREAM), free_port(socket.SOCK_STREAM)
         port, dns_port, management, self.management_port = (free_port(socket.SOCK_STREAM) for _ in range(4))
         self.certificate, key = write_certificate(folder)

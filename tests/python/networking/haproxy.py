@@ -5,8 +5,8 @@ import os
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness.netns import need
 from harness.process import Process
+from harness.programs import need
 
 SBIN = "/usr/sbin"  # Debian's path of haproxy
 

@@ -13,9 +13,6 @@ from harness.node import Node, token
 from harness.participant import participants, until
 from harness.signal_client import Session
 
-pytestmark = pytest.mark.machine
-
-
 NET, NET6 = "10.83.0", "fd83::"
 V4, V6, HERE = f"{NET}.1", f"{NET6}1", f"{NET}.254"
 PUBLIC = "192.0.2.7"

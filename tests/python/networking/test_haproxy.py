@@ -19,9 +19,6 @@ from harness.participant import participants, until
 from networking.haproxy import haproxy
 from networking.test_https import tls_flags
 
-pytestmark = pytest.mark.machine
-
-
 PROXIES = ("--set=trusted_proxies=[127.0.0.1]",)
 ATTEMPTS = 12  # more than a client has
 

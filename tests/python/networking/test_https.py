@@ -16,8 +16,6 @@ from harness.signal_client import Session
 from installation.test_service import Emulated
 from websockets.exceptions import ConnectionClosed
 
-pytestmark = pytest.mark.machine
-
 
 def tls_flags(certificate: Path, key: Path, port: int = 0, redirect_port: int = 0) -> tuple[str, ...]:
     settings = {"cert_file": certificate, "key_file": key, "port": port, "redirect_port": redirect_port}

@@ -13,9 +13,6 @@ from harness.participant import Participant, until
 
 from networking.test_https import tls_flags
 
-pytestmark = pytest.mark.machine
-
-
 NET = "10.79.0"
 HTTPS_PORT = 443
 WORKERS = 2

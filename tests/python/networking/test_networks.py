@@ -11,8 +11,6 @@ from harness.netns import Namespaces, run
 from harness.node import BINARY, token
 from harness.signal_client import Session
 
-pytestmark = pytest.mark.machine
-
 NET, NET6 = "10.84.0", "fd84::"
 NAMES = ("one", "two", "three")
 LONG_S = 40

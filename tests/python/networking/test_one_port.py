@@ -12,9 +12,6 @@ from harness.netns import Namespaces, run
 from harness.node import Node, server_token
 from harness.participant import Participant, participants, until
 
-pytestmark = pytest.mark.machine
-
-
 NET, NET6 = "10.86.0", "fd86::"
 INTERRUPTIONS = {"reconnecting", "disconnected", "track_unsubscribed"}
 # With one connection for each client, the second participant of a room goes to another worker.

@@ -11,10 +11,10 @@ from urllib.parse import quote
 
 import pytest
 from harness.cluster import answers, cluster_of, get
-from harness.netns import need
 from harness.node import admin_token, free_port, token
 from harness.participant import participants, until
 from harness.process import Process
+from harness.programs import need
 from storage.test_objects import meet, stored
 
 EXAMPLE = Path(__file__).parents[3] / "deploy/nginx.conf"
@@ -32,7 +32,7 @@ def site(port: int, *nodes, location: str = "location / {", target: str = "http:
 
 @contextlib.contextmanager
 def nginx(folder: Path, *nodes, **changes: str):
-    need("nginx", "nginx-light")
+    need("nginx", "nginx")
     port = free_port(socket.SOCK_STREAM)
     (folder / "site.conf").write_text(site(port, *nodes, **changes))
     paths = "".join(f"{kind}_temp_path {folder}/{kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))

@@ -4,7 +4,6 @@ import base64
 import contextlib
 import json
 import secrets
-import subprocess
 import tempfile
 import threading
 
@@ -13,20 +12,16 @@ from azure.storage.blob import BlobServiceClient
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 from harness.cluster import until
-from harness.node import ROOT
+from harness.programs import installed
 from storage.s3_servers import START_S, Port, running
 from werkzeug.serving import make_server
 from werkzeug.wrappers import Request, Response
-
-AZURITE = ROOT / "target/azurite"
 
 
 @contextlib.contextmanager
 def azurite(account: str, container: str):
     """Yields the endpoint, the account's key and a client of the container."""
-    program = AZURITE / "node_modules/.bin/azurite-blob"
-    if not program.exists():
-        subprocess.run(["npm", "install", "--silent", "--prefix", AZURITE, "azurite@3.35.0"], check=True)
+    program = installed("azurite/node_modules/.bin/azurite-blob", "Azurite")
     port, key = Port(), base64.b64encode(secrets.token_bytes(64)).decode()
     with tempfile.TemporaryDirectory(prefix="starling-azurite-") as folder:
         command = [program, "--blobHost", "127.0.0.1", "--blobPort", port.address.split(":")[1], "--location", folder]

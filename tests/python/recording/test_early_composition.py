@@ -18,7 +18,7 @@ from recording.test_egress_faults import tones
 from recording.test_recorded_pictures import SMALL, Camera, changes, white_sides
 from recording.test_recordings import download, egress_api, over, probe
 
-pytestmark = [pytest.mark.alone(in_gate=False), pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 TONE_HZ = 400
 
@@ -31,6 +31,7 @@ def leftovers(cluster, names: str) -> list[Path]:
     return [path for name in names for path in (Path(cluster.directory.name) / name / "recordings/.parts").glob("*")]
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("fault", ["none", "move", "kill-assistant"])
 async def test_parts_that_are_encoded_during_the_meeting_are_in_its_video(fault, say, room_name, tmp_path):
     with cluster_of() as cluster:
@@ -72,6 +73,7 @@ async def test_parts_that_are_encoded_during_the_meeting_are_in_its_video(fault,
     assert abs(len(heard) - length_s) < 2 and heard[1:-1].count("-") <= (2 if fault == "move" else 0), (length_s, heard)
 
 
+@pytest.mark.timed
 async def test_single_node_encodes_early_and_leaves_no_copies(room_name):
     with cluster_of("a") as cluster:
         node = cluster.nodes["a"]
@@ -85,6 +87,7 @@ async def test_single_node_encodes_early_and_leaves_no_copies(room_name):
         await until("the assistant has deleted its files", lambda: not leftovers(cluster, "a"), 30)
 
 
+@pytest.mark.timed
 async def test_idle_node_encodes_parts_for_the_composing_one(say, room_name, tmp_path):
     """Each change of the layout starts a scene. Each node has one core."""
     with cluster_of(args=("--capacity", "1000m,1000Mbps", "--set", "recording.compose_early=false")) as cluster:

@@ -16,9 +16,6 @@ from harness.participant import participants, until
 from livekit import api
 from storage.s3 import s3_server
 
-pytestmark = [pytest.mark.alone(in_gate=False), pytest.mark.heavy]
-
-
 RECORDED_S = 4
 COMPOSED_S = 120  # ffmpeg runs with a low priority
 
@@ -109,6 +106,7 @@ def storage(request, monkeypatch):
         yield Bucket(store)
 
 
+@pytest.mark.timed
 async def test_a_recorded_meeting_is_composed_into_a_file(node, room_name, single, tmp_path):
     async with participants(node, room_name, single, "ada", "bob") as (ada, bob), egress_api(node) as egress:
         for participant in (ada, bob):
@@ -135,6 +133,7 @@ async def test_a_recorded_meeting_is_composed_into_a_file(node, room_name, singl
     assert RECORDED_S - 1 < found["duration"] < RECORDED_S + 3, found["duration"]
 
 
+@pytest.mark.timed
 async def test_the_command_line_starts_a_recording_once_stops_and_deletes_it(node, room_name):
     async with participants(node, room_name, True, "ada") as (ada,), egress_api(node) as egress:
         await ada.publish_audio()
@@ -160,6 +159,7 @@ async def test_the_command_line_starts_a_recording_once_stops_and_deletes_it(nod
         assert begun not in await order("list")
 
 
+@pytest.mark.timed
 async def test_a_recording_is_deleted_after_its_retention_time(room_name, tmp_path):
     node = Node(("--set", "recording.keep_capture=1s", "--set", "recording.keep=10s"))
     try:
@@ -180,6 +180,7 @@ async def test_a_recording_is_deleted_after_its_retention_time(room_name, tmp_pa
         node.stop()
 
 
+@pytest.mark.timed
 async def test_a_recording_beyond_the_capture_limit_waits(room_name):
     node = Node(("--set", "recording.max_captures=1"))
     try:
@@ -204,6 +205,7 @@ async def test_a_recording_beyond_the_capture_limit_waits(room_name):
 SCENE_S = 1.5
 
 
+@pytest.mark.timed
 async def test_a_composition_continues_after_a_crash_of_the_node(say, room_name, tmp_path):
     """Each layout change starts a new scene, and finished scenes are reused after the crash."""
     settings, layouts = ("--data-dir", str(tmp_path / "data")), ["grid", *["speaker", "grid"] * 3]
@@ -241,6 +243,7 @@ async def test_a_composition_continues_after_a_crash_of_the_node(say, room_name,
 WAITING = 10
 
 
+@pytest.mark.timed
 async def test_waiting_recordings_are_composed_once_although_a_node_crashes(say, room_name, tmp_path):
     """Ten recordings are captured on a node without the role to compose; then two nodes share them, and one of these crashes."""
     with cluster_of() as cluster:
@@ -286,6 +289,7 @@ async def test_waiting_recordings_are_composed_once_although_a_node_crashes(say,
 PAUSE_S = 3
 
 
+@pytest.mark.timed
 async def test_a_host_without_the_record_role_uses_another_node(say, room_name, tmp_path):
     with cluster_of() as cluster:
         one = cluster.start("one", "--roles", "room")
@@ -372,6 +376,7 @@ async def test_a_recording_survives_the_crash_of_its_node_as_one_file(say, room_
         assert not admin(others[0], "recordings")["recordings"]
 
 
+@pytest.mark.timed
 async def test_a_new_node_completes_a_recording_from_the_bucket(room_name, tmp_path, monkeypatch):
     """The only node crashes during a recording; another one, with an empty disk, composes the file from the bucket."""
     with s3_server() as store:

@@ -9,8 +9,8 @@ import tempfile
 from pathlib import Path
 
 from harness.cluster import get, until
-from harness.conda_forge import program
 from harness.node import free_port
+from harness.programs import conda_program
 
 from storage.s3 import Store
 
@@ -43,7 +43,7 @@ class Port:
 def minio():
     port, secret = Port(), secrets.token_hex(16)
     with tempfile.TemporaryDirectory(prefix="starling-minio-") as folder:
-        command = [program("minio", "minio-server"), "server", "--address", port.address, "--certs-dir", f"{folder}/certs", f"{folder}/data"]
+        command = [conda_program("minio"), "server", "--address", port.address, "--certs-dir", f"{folder}/certs", f"{folder}/data"]
         with running(command, MINIO_ROOT_USER="starling", MINIO_ROOT_PASSWORD=secret, MINIO_BROWSER="off", MINIO_UPDATE="off"):
             until("MinIO is ready", lambda: port.answers("/minio/health/cluster"), START_S)
             store = Store(f"http://{port.address}", key="starling", secret=secret)
@@ -67,7 +67,7 @@ def garage():
             s3_region = "us-east-1"
             api_bind_addr = "{port.address}"
         """)
-        command = [program("garage", "garage"), "--config", config]
+        command = [conda_program("garage"), "--config", config]
 
         def run(*words: str, check: bool = True) -> subprocess.CompletedProcess:
             return subprocess.run([*command, *words], capture_output=True, text=True, check=check)
@@ -87,7 +87,7 @@ def rclone():
     port, secret = Port(), secrets.token_hex(16)
     with tempfile.TemporaryDirectory(prefix="starling-rclone-") as folder:
         (Path(folder) / "meetings").mkdir()
-        with running([program("rclone", "rclone"), "serve", "s3", "--addr", port.address, "--auth-key", f"starling,{secret}", folder]):
+        with running([conda_program("rclone"), "serve", "s3", "--addr", port.address, "--auth-key", f"starling,{secret}", folder]):
             until("rclone is ready", lambda: port.answers("/", refusal=True), START_S)
             yield Store(f"http://{port.address}", key="starling", secret=secret)
 

@@ -16,7 +16,7 @@ from harness.signal_client import Session
 from storage.s3_servers import SERVERS
 from storage.test_buckets import delete_recording, end_room, node_with, reported_rooms, store  # noqa: F401 (a fixture)
 
-pytestmark = [pytest.mark.alone, pytest.mark.heavy]
+pytestmark = pytest.mark.timed
 
 
 DAY_S = 24 * 3_600

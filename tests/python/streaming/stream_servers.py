@@ -2,20 +2,18 @@
 
 import contextlib
 import json
-import shutil
 import socket
 import subprocess
 from pathlib import Path
 
 import numpy as np
-import pytest
 from harness.cluster import until
-from harness.netns import need, run
-from harness.node import ROOT, free_port
+from harness.netns import run
+from harness.node import free_port
+from harness.programs import need
 
-# Installing the packages would start a web server.
-NGINX = ROOT / "target/nginx"
-CONFIGURATION = """load_module {modules}/ngx_rtmp_module.so; daemon off; master_process off; pid {folder}/pid; events {{}}
+RTMP_MODULE = Path("/usr/lib/nginx/modules/ngx_rtmp_module.so")
+CONFIGURATION = """load_module {module}; daemon off; master_process off; pid {folder}/pid; events {{}}
 rtmp {{ access_log off; server {{ listen 127.0.0.1:{port};
   application live {{ live on; record all; record_path {folder}; record_unique on; }}
   application closed {{ live on; deny publish all; }}
@@ -24,15 +22,9 @@ rtmp {{ access_log off; server {{ listen 127.0.0.1:{port};
 
 class Nginx:
     def __init__(self, folder: Path) -> None:
-        if not NGINX.exists():
-            if not shutil.which("apt-get"):
-                pytest.skip("needs Debian's nginx and libnginx-mod-rtmp")
-            run("apt-get", "update", "-qq", check=False)
-            subprocess.run(["apt-get", "download", "-qq", "nginx", "libnginx-mod-rtmp"], cwd=folder, check=True)
-            for package in folder.glob("*.deb"):
-                run("dpkg-deb", "-x", str(package), str(NGINX))
+        need(RTMP_MODULE, "libnginx-mod-rtmp", Path.exists)
         self.folder, self.port = folder, free_port(socket.SOCK_STREAM)
-        (folder / "nginx.conf").write_text(CONFIGURATION.format(modules=NGINX / "usr/lib/nginx/modules", folder=folder, port=self.port))
+        (folder / "nginx.conf").write_text(CONFIGURATION.format(module=RTMP_MODULE, folder=folder, port=self.port))
 
     def url(self, key: str, application: str = "live") -> str:
         return f"rtmp://127.0.0.1:{self.port}/{application}/{key}"
@@ -43,7 +35,7 @@ class Nginx:
 
     def __enter__(self):
         (self.folder / "pid").unlink(missing_ok=True)
-        self.process = subprocess.Popen([NGINX / "usr/sbin/nginx", "-e", self.folder / "nginx.log", "-c", self.folder / "nginx.conf"])
+        self.process = subprocess.Popen(["nginx", "-e", self.folder / "nginx.log", "-c", self.folder / "nginx.conf"])
         until("nginx listens", (self.folder / "pid").exists)
         return self
 

@@ -19,7 +19,7 @@ from recording.test_recordings import download, egress_api, over
 from streaming.rtmp_sender import AUDIO, DATA, VIDEO, encoded, rtmp_sender, text
 from streaming.test_ingress import OFFER, PLAIN, ROOMY, SDP, STATE, create, ffmpeg_8, receives, sender, state
 
-pytestmark = [pytest.mark.timeout(600), pytest.mark.alone(in_gate=False)]
+pytestmark = pytest.mark.timeout(600)
 
 PART_S = 3
 # Silence after which a node disconnects a sender.
@@ -83,6 +83,7 @@ async def recorded_file(node, egress, egress_id: str, folder) -> Path:
     return folder / "file.mp4"
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("second", ["-map 2:a", "-map 2:a -map 3:v"], ids=["sound", "sound-and-video"])
 async def test_only_the_first_tracks_of_enhanced_rtmp_enter_the_room(second, room_name, tmp_path):
     inputs = ["color=black:s=320x180:r=15,drawbox=c=white:t=fill:enable=gte(t\\,4)", tone(440), tone(1_000), "color=black:s=160x90:r=15"]
@@ -100,6 +101,7 @@ async def test_only_the_first_tracks_of_enhanced_rtmp_enter_the_room(second, roo
     assert abs(seconds_of_white(path) - 4) < 0.5
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("event", ["end", "format"])
 async def test_recording_has_the_backlog_of_lagging_transcoders(event, room_name, tmp_path):
     first = encoded(f"{tone(440)} -c:a aac", 4) + encoded(colour("black", "-bf 2"), 4)
@@ -129,6 +131,7 @@ async def test_recording_has_the_backlog_of_lagging_transcoders(event, room_name
     assert min(niceness) < max(niceness), "sound goes before pictures"
 
 
+@pytest.mark.timed
 async def test_ingress_fails_if_its_backlog_is_lost(room_name):
     with Node(ROOMY) as node:
         info = await create(node, room_name, "obs")
@@ -139,6 +142,7 @@ async def test_ingress_fails_if_its_backlog_is_lost(room_name):
         assert "too slow" in (await state(node, info, STATE.ENDPOINT_ERROR)).error
 
 
+@pytest.mark.timed
 async def test_sender_outlasts_a_pause_of_the_node_but_not_its_own_silence(room_name):
     sound = f"{tone(440)} -c:a aac"
     first, rest = encoded(sound, 3), encoded(sound, 40)
@@ -163,6 +167,7 @@ async def test_sender_outlasts_a_pause_of_the_node_but_not_its_own_silence(room_
             assert "sent nothing for 10 s" in (await state(node, info, STATE.ENDPOINT_ERROR)).error
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("seed", range(6))
 async def test_output_goes_on_while_times_tracks_and_sizes_change(seed, room_name):
     draw, parts, starts = random.Random(seed), [], {AUDIO: 57_000, VIDEO: 57_000}
@@ -188,6 +193,7 @@ async def test_output_goes_on_while_times_tracks_and_sizes_change(seed, room_nam
             assert ada.events == ["participant_connected"]
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("bitrate", ["200k", "6M"])
 async def test_early_and_late_viewers_have_a_picture_of_a_stream_with_one_key_frame(bitrate, room_name):
     tags = pictures(360, f"-tune zerolatency -vf noise=alls=30:allf=t -b:v {bitrate} -maxrate {bitrate} -bufsize {bitrate}", 20)
@@ -203,6 +209,7 @@ async def test_early_and_late_viewers_have_a_picture_of_a_stream_with_one_key_fr
             playing.cancel()
 
 
+@pytest.mark.timed
 async def test_calls_on_an_ingress_take_effect_or_are_refused(room_name):
     with Node(ROOMY) as node:
         info, who = await create(node, room_name, "obs"), {"room": room_name, "identity": "obs"}
@@ -221,6 +228,7 @@ async def test_calls_on_an_ingress_take_effect_or_are_refused(room_name):
                 await state(node, info, STATE.ENDPOINT_INACTIVE)
 
 
+@pytest.mark.timed
 async def test_an_rtmp_sender_resumes_without_its_connection_but_not_after_a_removal(room_name):
     with Cluster((*ROOMY, "--set", "cluster.handover=false")) as cluster:
         edge = cluster.start("edge", "--roles", "record")

@@ -10,9 +10,9 @@ import time
 
 import pytest
 from harness.cluster import Cluster, cluster_of, metric, request, rooms
-from harness.conda_forge import program
 from harness.node import KEY, SECRET, Node, token
 from harness.participant import participants, until
+from harness.programs import conda_program
 from livekit import api
 from livekit_api.test_agent_protocol import call
 from livekit_api.test_webhooks import move, receiver
@@ -76,7 +76,7 @@ async def receives(viewer, identity: str, height: int = 360) -> None:
 
 
 def ffmpeg_8():
-    return os.environ.get("FFMPEG_8") or program("ffmpeg", "ffmpeg=8", is_pinned=True)
+    return os.environ.get("FFMPEG_8") or conda_program("ffmpeg", "ffmpeg-8")
 
 
 @pytest.mark.gate

@@ -22,7 +22,7 @@ from storage.s3_servers import minio
 from streaming.test_hls import composite, copy_of, decoded_frames, segments_at_least
 from streaming.test_streams import ROOMY, status, stop
 
-pytestmark = pytest.mark.alone
+pytestmark = pytest.mark.timed
 
 # The default of `cluster.drain_deadline`. A node that is killed earlier loses the uploads that wait.
 DRAIN_S = 60

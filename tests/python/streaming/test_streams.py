@@ -27,7 +27,7 @@ from storage.s3_servers import Port
 from streaming.stream_servers import Nginx, flashes_and_beeps, inspect, seconds_without_gap, srt_listener
 from streaming.test_ingress import create, sender, state
 
-pytestmark = [pytest.mark.timeout(1_200), pytest.mark.alone, pytest.mark.heavy]
+pytestmark = [pytest.mark.timeout(1_200), pytest.mark.timed]
 
 LENGTH_S = int(os.environ.get("STARLING_STREAM_S", "40"))
 SMALL = api.EncodingOptions(width=320, height=180)

@@ -6,8 +6,8 @@ import signal
 from pathlib import Path
 
 import pytest
-from harness.netns import need
 from harness.process import Process
+from harness.programs import need
 
 PASSWORD = "provider-password"
 ASTERISK_MODULES = """res_pjproject res_sorcery_config res_sorcery_memory res_sorcery_astdb res_timing_timerfd res_srtp res_rtp_asterisk res_pjsip

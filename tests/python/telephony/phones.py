@@ -12,8 +12,8 @@ from pathlib import Path
 
 import numpy as np
 from harness.cluster import until
-from harness.netns import need
 from harness.process import Process
+from harness.programs import need
 
 PHONE_HZ = 700
 WAV_HEADER = 44

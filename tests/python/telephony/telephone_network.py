@@ -8,9 +8,10 @@ from itertools import count
 from pathlib import Path
 
 from harness.cluster import Cluster, admin, post, until
-from harness.netns import Namespaces, need, run
+from harness.netns import Namespaces, run
 from harness.node import admin_token, claims, sign
 from harness.process import Process
+from harness.programs import need
 from harness.sdk_client import serve
 
 from telephony.exchanges import PASSWORD, Kamailio

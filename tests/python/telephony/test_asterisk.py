@@ -15,7 +15,8 @@ from telephony.exchanges import PASSWORD, Asterisk, find_asterisk
 from telephony.telephone_network import CALLER, TelephoneNetwork
 from telephony.test_dial_in import dial_in
 
-pytestmark = pytest.mark.machine
+pytestmark = pytest.mark.release(part="asterisk")
+
 
 CALLEE = "+49111"
 # The provider's namespace has the first address, and gets the second one on demand.

@@ -17,9 +17,6 @@ from telephony.phones import Linphone
 from telephony.telephone_network import NUMBER, TelephoneNetwork
 from telephony.test_dial_in import dial_in, prompts, talk
 
-pytestmark = pytest.mark.machine
-
-
 PHONES = {"baresip": {}, "srtp": {"extra": ";mediaenc=srtp-mand"}, "tcp": {}, "linphone": {"kind": Linphone}}
 CASES = [(fault, "baresip", room) for fault in ("drain", "kill", "power") for room in ("elsewhere", "same")]
 CASES += [("move", "baresip", "same"), *((fault, phone, "elsewhere") for fault in ("drain", "kill") for phone in ("srtp", "tcp", "linphone"))]

@@ -15,9 +15,6 @@ from meetings.speech import SENTENCE, MockEndpoint, speakers
 from telephony.phones import PHONE_HZ, tone_seconds, write_tone
 from telephony.telephone_network import CALLER, TelephoneNetwork
 
-pytestmark = pytest.mark.machine
-
-
 PROMPTS = "enter-pin wrong-pin waiting joined muted unmuted cannot-unmute hand-raised recording goodbye unavailable may-unmute".split()
 PROMPT_HZ = {name: 1_000 + 200 * index for index, name in enumerate(PROMPTS)}
 

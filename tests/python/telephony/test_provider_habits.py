@@ -14,8 +14,6 @@ from telephony.exchanges import Kamailio
 from telephony.scripted_gateway import G722, GATEWAY_IP, PCMA, ScriptedGateway, offered
 from telephony.telephone_network import TelephoneNetwork
 
-pytestmark = pytest.mark.machine
-
 
 @contextlib.asynccontextmanager
 async def gateway_and_desk(mki: bytes = b""):

@@ -16,8 +16,6 @@ from telephony.phones import PHONE_HZ
 from telephony.telephone_network import CALLER, NUMBER, TelephoneNetwork
 from telephony.test_dial_in import dial_in, talk
 
-pytestmark = pytest.mark.machine
-
 
 async def test_agent_answers_reads_keys_dials_out_and_transfers():
     command = (AGENTS / ".venv/bin/python", AGENTS / "receptionist.py", "start")
