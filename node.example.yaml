@@ -381,7 +381,7 @@ egress:
     prefix: ""
     # Whether locations are presigned URLs, valid for a week.
     generate_presigned_url: false
-    # Amazon S3, or a compatible server; see docs/uploads.md.
+    # Amazon S3, or a compatible server; see docs/recording.md.
     s3:
       bucket: ""
       region: ""
