@@ -61,7 +61,7 @@ impl Display for Point {
     }
 }
 
-/// Result of a test. It is displayed as tables, and serialized as the JSON that `docs/load-test.md` describes.
+/// Result of a test. It is displayed as tables, and serialized as the JSON that `docs/capacity.md#results` describes.
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
     pub(crate) passed: bool,

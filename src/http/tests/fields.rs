@@ -9,7 +9,7 @@ use starling_protocol::{SERVER_API, livekit as lk};
 use starling_room_logic::{Plan, PlanError, check_auto_egress, hide_secrets};
 use std::collections::BTreeSet;
 
-const PAGE: &str = include_str!("../../../docs/livekit-fields.md");
+const PAGE: &str = include_str!("../../../docs/reference/livekit-fields.md");
 /// The crate from whose definitions `SERVER_API` was made.
 const DEFINITIONS: &str = "name = \"livekit-protocol\"\nversion = \"0.8.3\"";
 const SERVICES: [&str; 4] = ["RoomService", "AgentDispatchService", "Egress", "Ingress"];

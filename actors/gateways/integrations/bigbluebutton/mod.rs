@@ -1,4 +1,4 @@
-//! BigBlueButton's API. `docs/design/integrations.md` explains the design.
+//! BigBlueButton's API. `docs/design/gateways.md#bigbluebuttons-api` explains the design.
 //!
 //! - `request`, `xml`, `failure`: checksums, parameters and answers
 //! - `settings`, `restrictions`, `documents`: the contents of `create`; `conversions` makes PDFs of its Office documents
