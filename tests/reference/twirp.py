@@ -9,7 +9,7 @@ from .markdown import code, table
 
 INTRODUCTION = """## Server API
 
-Each method is `POST /twirp/SERVICE/METHOD`. [LiveKit compatibility](../livekit.md#routes) has the grants, limits and differences."""
+Each method is `POST /twirp/SERVICE/METHOD`. [LiveKit compatibility](../livekit.md#server-api) has the grants, limits and differences."""
 
 
 def rows(file: Path) -> Iterator[list[str]]:

@@ -6,14 +6,14 @@ import re
 from manual import ROOT, rows
 
 README = (ROOT / "README.md").read_text()
-ROOMS = "docs/performance.md#rooms"
-FORWARDING = "docs/performance.md#forwarding"
-CALLS = "docs/performance.md#takeovers-of-calls"
+ROOMS = "docs/measurements.md#rooms"
+FORWARDING = "docs/measurements.md#forwarding"
+CALLS = "docs/measurements.md#takeovers-of-calls"
 CRASHES = "docs/failures.md#crashes-frozen-hosts-partitions"
 MACHINES = "docs/failures.md#power-loss-and-cut-links"
 NAT = "docs/failures.md#clients-behind-a-nat"
 FIREFOX = "docs/failures.md#firefox"
-CAPACITY = "docs/load-test.md#comparison-with-livekits-server"
+CAPACITY = "docs/measurements.md#people-per-core"
 FAILURES = list(csv.DictReader((ROOT / "docs/failures.csv").read_text().splitlines()))
 DIFFERENCES = "docs/livekit.md#differences-from-livekits-server"
 
@@ -56,7 +56,7 @@ def test_readme_quotes_its_sources():
     (highest_rate,) = stated(FORWARDING, r"which is ([\d.]+ to [\d.]+ ×) str0m's")
     (freeze,) = stated(FIREFOX, r"freeze the video in Firefox for ([\d.]+ s)")
     (behind_nat,) = stated(NAT, r"Firefox had ([\d.]+ s) of silence")
-    calls = stated(CALLS, r"caller misses at most ([\d.]+) s of sound when its node drains, ([\d.]+) s when it is killed, and ([\d.]+) s")
+    calls = stated(CALLS, r"caller misses at most ([\d.]+) s of audio when its node drains, ([\d.]+) s when it is killed, and ([\d.]+) s")
     killed = {"host-killed", "host-with-websockets-killed"}
     without_power = {"power-loss", "power-loss-with-websockets", "power-loss-after-new-standby"}
     cut_off = {"public-link-cut"}
@@ -100,7 +100,7 @@ def test_sizes_follow_from_the_limits_of_the_load_test():
 def test_cluster_estimates_follow_from_the_limits_of_the_load_test() -> None:
     per_core = {row["preset"]: numbers(row["people"])[0] for row in limits("Starling")}
     megabits = {row["preset"]: numbers(row["each receives"])[0] for row in rows("docs/install.md#sizes")}
-    estimates = rows("docs/design/benchmarks.md#what-a-cluster-carries")
+    estimates = rows("docs/measurements.md#what-a-cluster-carries")
     assert estimates
     for row in estimates:
         per_node = 0.6 * min(8 * per_core[row["preset"]], 10_000 / megabits[row["preset"]])

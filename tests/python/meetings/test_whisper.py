@@ -1,4 +1,4 @@
-"""Recorded human speakers through the Whisper servers of docs/transcripts.md, and the CPU that the node needs.
+"""Recorded human speakers through the Whisper servers of docs/recording.md#transcription, and the CPU that the node needs.
 
 The speech and its texts are from Debian's pocketsphinx-testdata (a LibriVox reading) and asterisk-core-sounds-en (Allison Smith).
 The French and Russian sentences are from asterisk-core-sounds-fr and -ru.

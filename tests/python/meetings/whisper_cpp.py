@@ -101,7 +101,7 @@ def ggml_file(model: str) -> Path:
 
 @contextlib.contextmanager
 def whisper_cpp(model: str, folder: Path, *options: str):
-    """The URL of a server that has loaded its model, started as docs/transcripts.md says."""
+    """The URL of a server that has loaded its model, started as docs/recording.md#transcription says."""
     port = free_port(socket.SOCK_STREAM)
     command = [conda_program("whisper-server", "whisper.cpp"), "--model", ggml_file(model), "--host", "127.0.0.1", "--port", str(port)]
     command += ["--inference-path", "/v1/audio/transcriptions", "--no-flash-attn", "--threads", "1", *options]
