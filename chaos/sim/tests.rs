@@ -39,10 +39,11 @@ const FOUND: [(u64, &str); 23] = [
     (806_772_401_073, "the simulation overlooked a replaced replica once its replacement was dropped"),
 ];
 
-/// Seeds with jobs in `make test`: each service in each size of cluster. `make test-all` runs 20,000.
+/// Seeds with jobs in `make test`: each service in each size of cluster.
+/// `make release-check PART=campaigns` runs 20,000.
 const JOB_SEEDS: u64 = 45;
 
-/// Seeds with subrooms in `make test`. `make test-all` runs 20,000.
+/// Seeds with subrooms in `make test`. `make release-check PART=campaigns` runs 20,000.
 const SUBROOM_SEEDS: u64 = 10;
 /// Like [`FOUND`], for plans with subrooms.
 const FOUND_WITH_SUBROOMS: [(u64, &str); 49] = [

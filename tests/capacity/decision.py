@@ -49,8 +49,6 @@ def instructions(dump: Path) -> dict[str, int]:
 
 
 def main() -> None:
-    # A node under valgrind is about fifty times slower.
-    signal_client.FRAME_S = 60
     with tempfile.TemporaryDirectory() as folder:
         valgrind = ("valgrind", "--tool=callgrind", "--instr-atstart=no", f"--callgrind-out-file={folder}/out")
         with Node(("--set", "meetings.access=open"), prefix=valgrind) as node:

@@ -12,8 +12,8 @@ from .shell import OUTPUT, ROOT, TESTS, VENV
 
 ISOLATE = TESTS / "isolate"
 CORES = len(os.sched_getaffinity(0))
-# Python stories mostly wait, while one page with a camera keeps a core busy.
-PYTHON_WORKERS = min(2 * CORES, 16)
+# More workers than these only make each story slower, because debug nodes and browsers fill the cores.
+PYTHON_WORKERS = min(CORES + CORES // 2, 16)
 BROWSER_WORKERS = min(CORES, 8)
 # Suites of pytest besides `python`, by their marks
 MARKED = ("conformance", "failover", "chaos", "simulation")

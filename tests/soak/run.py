@@ -125,7 +125,6 @@ class Soak:
 def soak(folder: Path, minutes: float, rooms_per_second: float, fault_s: float) -> None:
     (folder / "logs").mkdir(parents=True, exist_ok=True)
     os.environ["STARLING_KEEP_LOGS"] = str(folder / "logs")
-    signal_client.FRAME_S = PATIENCE_S
     warnings.filterwarnings("ignore", "The HMAC key")
 
     receiver = Receiver(ip=RECEIVER_IP)

@@ -17,14 +17,14 @@ fn format_follows_the_last_extension() {
 }
 
 #[test]
-#[ignore = "needs LibreOffice and bubblewrap; tests/run runs it if they are installed"]
+#[ignore = "needs LibreOffice and bubblewrap; tests/run installs them and runs it"]
 fn large_pdf_is_refused() {
     let result = convert("a.rtf", LETTER, Limits { pdf_bytes: 500, ..LIMITS });
     assert_eq!(result, Err(OfficeError::TooLarge(500)));
 }
 
 #[test]
-#[ignore = "needs LibreOffice and bubblewrap; tests/run runs it if they are installed"]
+#[ignore = "needs LibreOffice and bubblewrap; tests/run installs them and runs it"]
 fn slow_conversion_is_ended() {
     let time = Duration::from_millis(500);
     let book = "A line of a very long book.\n".repeat(1_000_000);
@@ -33,7 +33,7 @@ fn slow_conversion_is_ended() {
 }
 
 #[test]
-#[ignore = "needs LibreOffice and bubblewrap; tests/run runs it if they are installed"]
+#[ignore = "needs LibreOffice and bubblewrap; tests/run installs them and runs it"]
 fn conversion_ends_at_the_limit_of_memory() {
     let book = "A line of a very long book.\n".repeat(1_000_000);
     let result = convert("a.txt", book.as_bytes(), Limits { memory_mib: 128, ..LIMITS });

@@ -1,4 +1,4 @@
-//! Results in which versions of ffmpeg differ. `tests/runner/ffmpeg.py` runs these tests and those of `tests.rs` with each one.
+//! Results in which versions of ffmpeg differ. `make release-check PART=ffmpeg` runs these tests and those of `tests.rs` with each one.
 
 use super::tests::{assert_in_time, beep_times, beeps, compose_quietly, flash_times, flashes};
 use super::*;

@@ -13,7 +13,7 @@ pub(crate) struct Encoded {
     pub(crate) data: Vec<u8>,
 }
 
-/// The ffmpeg that encodes test media and measures results. `tests/runner/ffmpeg.py` names one, because it puts other versions
+/// The ffmpeg that encodes test media and measures results. The release check names one, because it puts other versions
 /// on the path for the compositions.
 fn reference_ffmpeg() -> Command {
     Command::new(std::env::var_os("STARLING_REFERENCE_FFMPEG").unwrap_or_else(|| "ffmpeg".into()))

@@ -1,4 +1,4 @@
-//! Recovery by FlexFEC. `tests/browser/stories/37-flexfec.mjs` has Chromium as the sender.
+//! Recovery by FlexFEC. `tests/browser/stories/network/flexfec.spec.mjs` has Chromium as the sender.
 
 use super::*;
 use crate::codec::FlexFec;

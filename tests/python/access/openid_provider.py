@@ -1,6 +1,6 @@
 """A small OpenID Connect provider on loopback, whose user has logged in already.
 
-It imitates the faults and habits of providers that cannot run here. tests/browser/stories/60-meet-openid.mjs uses a certified one.
+It imitates the faults and habits of providers that cannot run here. tests/browser/stories/integrations/openid.spec.mjs uses a certified one.
 """
 
 import base64

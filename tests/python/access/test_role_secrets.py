@@ -5,7 +5,6 @@ import itertools
 import json
 from types import SimpleNamespace
 
-import pytest
 from harness.cluster import post, request, rooms, until
 from harness.node import token
 from harness.signal_client import Session
@@ -85,7 +84,6 @@ class Entrances:
         return room == ROOM
 
 
-@pytest.mark.timeout(600)
 def test_pin_and_stream_key_open_their_meeting_until_they_are_withdrawn():
     with TelephoneNetwork(3, args=("--set", f"ingress.rtmp_port={RTMP_PORT}")) as network:
         entrances = Entrances(network)

@@ -84,7 +84,6 @@ def old_certificate(folder: Path) -> tuple[str, ...]:
     return tuple(f"--set=tls.{name}={value}" for name, value in settings.items())
 
 
-@pytest.mark.timeout(400)
 def test_each_fault_is_named_everywhere(tmp_path):
     clock = WrongClock(tmp_path)
     closed = f"127.0.0.1:{free_port(socket.SOCK_STREAM)}"

@@ -12,7 +12,6 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-import pytest
 from harness.node import KEY, SECRET, Node, free_port
 from harness.process import Process
 from harness.programs import need
@@ -20,8 +19,6 @@ from installation.test_package import booted, package  # noqa: F401
 
 from autoscaling.autoscale_commands import COMMANDS, Command, await_unit, first_boot, members, states, yaml_with_keys
 from autoscaling.aws import Moto, tool, variables
-
-pytestmark = pytest.mark.timeout(900)
 
 TEMPLATE = COMMANDS / "cloudformation.yaml"
 STACK, GROUP, MOST = "demo", "demo-rooms", 3

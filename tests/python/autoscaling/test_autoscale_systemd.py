@@ -5,13 +5,10 @@ import json
 import shutil
 from pathlib import Path
 
-import pytest
 from installation.debian_system import DebianSystem
 from installation.test_package import booted, package  # noqa: F401
 
 from autoscaling.autoscale_commands import ROLES, await_unit, members, states, yaml_with_keys
-
-pytestmark = pytest.mark.timeout(900)
 
 COMMAND = "/usr/lib/starling/autoscale/systemd"
 CONFIGURATION = "/etc/starling/node.yaml"

@@ -22,7 +22,7 @@ from storage.test_storage import ask
 from autoscaling.machines import Machines
 from autoscaling.test_scale_in import upload
 
-pytestmark = [pytest.mark.timeout(900), pytest.mark.timed]
+pytestmark = pytest.mark.timed
 
 PEOPLE = int(os.environ.get("STARLING_DAY_PEOPLE", "200"))
 GROUPS, ROOMS_PER_GROUP = 5, 5

@@ -11,6 +11,7 @@ from harness.cluster import cluster_of, rooms, until
 from harness.node import token
 from harness.participant import Participant
 from harness.participant import until as client_until
+from harness.process import PATIENCE_S
 from harness.signal_client import Session, proto
 from websockets.exceptions import InvalidStatus
 
@@ -27,16 +28,24 @@ def three():
         yield cluster
 
 
+@pytest.fixture
+def lasting():
+    """Rooms outlast the test, however long it takes."""
+    with cluster_of("one", "two", "three", args=("--set=room.departure_timeout=3600",)) as cluster:
+        yield cluster
+
+
 @pytest.mark.gate
-def test_simultaneous_joins_through_two_nodes_create_one_room(three):
-    nodes = list(three.nodes.values())
+def test_simultaneous_joins_through_two_nodes_create_one_room(lasting):
+    nodes = list(lasting.nodes.values())
+    sids = {}
     gate = threading.Barrier(2)
 
     def enter(node, room: str, identity: str) -> tuple[str, int]:
-        gate.wait(10)
+        gate.wait(PATIENCE_S)
         with Session(node, token(room, identity)) as session:
             sid, others = session.join.room.sid, len(session.join.other_participants)
-            gate.wait(20)  # both stay until both have joined
+            gate.wait(PATIENCE_S)  # both stay until both have joined
             return sid, others
 
     with ThreadPoolExecutor(2) as participants:
@@ -46,8 +55,10 @@ def test_simultaneous_joins_through_two_nodes_create_one_room(three):
             ada, bob = participants.map(enter, pair, (room, room), ("ada", "bob"))
             assert ada[0] == bob[0], f"{room} has two hosts"
             assert ada[1] + bob[1] == 1, "the second participant lists the first"
-    listed = [rooms(node) for node in nodes]
-    assert all({name: room["sid"] for name, room in each.items()} == {name: room["sid"] for name, room in listed[0].items()} for each in listed)
+            sids[room] = ada[0]
+
+    for node in nodes:
+        assert {name: room["sid"] for name, room in rooms(node).items()} == sids
 
 
 def hosted(cluster, host: str) -> tuple[str, Session]:

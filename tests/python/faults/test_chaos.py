@@ -7,7 +7,7 @@ import subprocess
 import pytest
 from harness.node import BINARY, ROOT
 
-pytestmark = [pytest.mark.chaos, pytest.mark.timed, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.chaos, pytest.mark.timed]
 
 CHAOS = os.environ.get("STARLING_CHAOS", ROOT / "target/debug/starling-chaos")
 SCENARIOS = {

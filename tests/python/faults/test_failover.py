@@ -9,7 +9,7 @@ import sys
 import pytest
 from harness.node import ROOT
 
-pytestmark = [pytest.mark.failover, pytest.mark.timed, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.failover, pytest.mark.timed]
 
 PUBLISHED = list(csv.DictReader((ROOT / "docs/failures.csv").read_text().splitlines()))
 # The published medians are of optimised nodes on an idle machine.

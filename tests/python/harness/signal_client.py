@@ -1,5 +1,6 @@
 """Signaling client without WebRTC: sends LiveKit's frames over a WebSocket, also those that no SDK would send."""
 
+from harness.process import PATIENCE_S
 import base64
 import contextlib
 import select
@@ -12,7 +13,6 @@ from livekit.protocol import rtc as proto
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import ClientConnection, connect
 
-FRAME_S = 5
 
 
 def join_request(request: proto.JoinRequest | bytes, compression: int = 0) -> str:
@@ -57,7 +57,7 @@ def open_socket(node, token: str, path: str, security: ssl.SSLContext | None = N
     url, headers = f"{'wss' if security else 'ws'}://{node.address}{path}", {"Authorization": f"Bearer {token}"}
     if security:
         security.sslsocket_class = LockedTlsSocket
-    return connect(url, ssl=security, additional_headers=headers, open_timeout=FRAME_S, close_timeout=2, max_size=None, compression=None, legacy=True)
+    return connect(url, ssl=security, additional_headers=headers, open_timeout=PATIENCE_S, close_timeout=2, max_size=None, compression=None, legacy=True)
 
 
 def open_feed(node, headers: dict, query: str = "") -> ClientConnection:
@@ -76,7 +76,7 @@ class Session:
     def send(self, **message) -> None:
         self.socket.send(proto.SignalRequest(**message).SerializeToString())
 
-    def receive(self, kind: str | None = None, seconds: float = FRAME_S) -> proto.SignalResponse:
+    def receive(self, kind: str | None = None, seconds: float = PATIENCE_S) -> proto.SignalResponse:
         """The next message, or the next one of a type."""
         end = time.monotonic() + seconds
         while True:

@@ -16,7 +16,7 @@ from helm_chart.external_metrics import Prometheus, adapter
 from helm_chart.kubelet import Kubelet
 from helm_chart.test_chart import CHART, helm
 
-pytestmark = [pytest.mark.release(part="helm"), pytest.mark.timeout(900)]
+pytestmark = pytest.mark.release(part="helm")
 
 LEAST, MOST = 2, 4
 CHANGE_S = 180

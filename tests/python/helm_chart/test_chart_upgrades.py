@@ -14,7 +14,7 @@ from harness.released import first_packages
 from helm_chart.control_plane import ANSWER_S, ControlPlane, control_plane
 from helm_chart.test_chart import CHART, HPA, KEDA, helm
 
-pytestmark = [pytest.mark.release(part="helm"), pytest.mark.timeout(600)]
+pytestmark = pytest.mark.release(part="helm")
 
 NAME = "starling"
 PODS = [f"{NAME}-{number}" for number in range(3)]

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from harness.certificates import write_certificate
 from harness.cluster import until
-from networking.acme_server import programs
+from harness.programs import go_program
 
 from installation.machine import Machine
 
@@ -26,7 +26,8 @@ class Internet:
     def __init__(self, machine: Machine, folder: Path) -> None:
         self.address = machine.address
         self.acme_url = f"https://{self.address}:{ACME_PORT}/dir"
-        pebble, dns = programs()
+        pebble = go_program("pebble")
+        dns = go_program("pebble-challtestsrv")
         self.certificate, key = write_certificate(folder, addresses=(self.address,))
         settings = {
             "listenAddress": f"0.0.0.0:{ACME_PORT}",

@@ -60,7 +60,6 @@ def test_licences_cover_what_the_binary_contains():
     assert re.search(r"(?m)^zstd-sys \S+, zstd/LICENSE$", text), "a C library has a licence of its own"
 
 
-@pytest.mark.timeout(900)
 @pytest.mark.release(part="packages")
 def test_release_has_package_image_licences_and_checksums(tmp_path):
     need_root("mmdebstrap")

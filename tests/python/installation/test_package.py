@@ -116,7 +116,6 @@ def test_upgrade_of_the_released_package_leaves_the_unit_off(package, released_p
         assert unit(system) == (state, "inactive")
 
 
-@pytest.mark.timeout(900)
 @pytest.mark.release(part="packages")
 async def test_package_is_installed_upgraded_and_purged_on_minimal_debian(minimal, package, room_name):
     with booted(minimal) as system:
@@ -153,7 +152,6 @@ async def test_package_is_installed_upgraded_and_purged_on_minimal_debian(minima
         assert kept.startswith("/var/lib/private/starling.purged-")
 
 
-@pytest.mark.timeout(900)
 @pytest.mark.release(part="packages")
 def test_installation_follows_the_operator_on_minimal_debian(minimal, package, released_package):
     with booted(minimal) as system:

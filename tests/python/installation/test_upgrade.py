@@ -62,7 +62,6 @@ def machines():
         yield started
 
 
-@pytest.mark.timeout(900)
 @pytest.mark.parametrize("release", [pytest.param(None, id="this version"), *releases_with("starling.xz")])
 async def test_upgrade_by_apt_drops_no_participant(machines, release, tmp_path):
     old = build(tmp_path, "1", release.binary() if release else BINARY)

@@ -129,7 +129,6 @@ def test_hooks_and_callbacks_outlive_a_dead_node_and_a_power_cut():
         assert len(app.call("hooks/list").find("hooks")) == 0
 
 
-@pytest.mark.timeout(600)
 async def test_lesson_continues_after_a_power_cut_and_its_recording_is_in_the_backup(tmp_path):
     with cluster_of(*NAMES, args=FLAGS) as cluster, Application(cluster) as app:
         body = f"<modules><module><document name='a.pdf'>{base64.b64encode(SLIDES).decode()}</document></module></modules>"

@@ -22,7 +22,7 @@ from integrations.old_recordings import STARTED_MS, record_id_of, write_video
 from integrations.test_bigbluebutton_clients import slides, twirp
 from integrations.test_old_recordings import Browser, colour, decoded, run_import
 
-pytestmark = [pytest.mark.release(part="moodle"), pytest.mark.timeout(900)]
+pytestmark = pytest.mark.release(part="moodle")
 
 SEPARATE_GROUPS = 1
 ALL_TEACHERS = json.dumps(

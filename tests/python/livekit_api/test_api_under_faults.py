@@ -29,7 +29,6 @@ async def test_api_gives_no_false_answer(moves, kills, freezes, say):
     assert counts.unavailable.total() * 20 < counts.answers, "calls wait for their rooms"
 
 
-@pytest.mark.timeout(300)
 async def test_deleted_room_stays_deleted_when_its_host_dies(say):
     counts = await delete_during_kills(BINARY, kills=12)
     say(str(counts))

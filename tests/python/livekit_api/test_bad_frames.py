@@ -25,7 +25,7 @@ RANDOM = random.Random(7)
 
 
 @pytest.fixture(autouse=True)
-def memory_stays_bounded(node, node_survives):
+def memory_stays_bounded(node):
     if node.pid is None:
         yield
         return

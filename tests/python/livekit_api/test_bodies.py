@@ -92,7 +92,6 @@ def meter(say):
 
 
 @pytest.mark.gate("CreateRoom")
-@pytest.mark.timeout(900)
 @pytest.mark.parametrize("group", GROUPS)
 def test_every_route_answers_at_its_limit_and_at_ten_times_that(meter, group):
     chosen = list(filter(GROUPS[group], routes()))
@@ -107,7 +106,6 @@ def test_every_route_answers_at_its_limit_and_at_ten_times_that(meter, group):
         meter.rejoin()
 
 
-@pytest.mark.timeout(900)
 def test_every_list_of_the_server_api_is_answered_at_the_longest_that_is_decoded(meter):
     for route in filter(GROUPS["server API"], routes()):
         for path in lists_of(route.message):

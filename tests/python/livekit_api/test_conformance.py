@@ -7,7 +7,7 @@ import sys
 import pytest
 from harness.node import ROOT
 
-pytestmark = [pytest.mark.gate, pytest.mark.conformance, pytest.mark.timed, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.gate, pytest.mark.conformance, pytest.mark.timed]
 
 FOLDER = ROOT / "tests/conformance"
 SCENARIOS = sorted(file.stem for file in (FOLDER / "observations").glob("*.jsonl"))

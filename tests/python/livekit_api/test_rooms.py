@@ -1,5 +1,6 @@
 """Rooms with signaling clients alone: crashes, resumes, limits and timeouts, without WebRTC."""
 
+from harness.process import PATIENCE_S
 import base64
 import contextlib
 import json
@@ -9,7 +10,7 @@ import urllib.request
 
 import pytest
 from harness.node import claims, sign, token
-from harness.signal_client import FRAME_S, Session, join_path
+from harness.signal_client import Session, join_path
 from livekit.protocol import models
 from livekit.protocol import rtc as proto
 from websockets.exceptions import ConnectionClosed, InvalidStatus
@@ -21,7 +22,7 @@ BATCH_S = 3
 def debug(node) -> dict:
     if node.pid is None:
         pytest.skip("needs /debug of Starling")
-    with urllib.request.urlopen(f"http://{node.address}/debug/rooms", timeout=FRAME_S) as answer:
+    with urllib.request.urlopen(f"http://{node.address}/debug/rooms", timeout=PATIENCE_S) as answer:
         return json.load(answer)
 
 
@@ -34,7 +35,7 @@ def crash(node, room: str) -> None:
         pytest.skip("needs test switches of Starling")
     query = urllib.parse.urlencode({"room": room})
     request = urllib.request.Request(f"http://{node.address}/debug/crash?{query}", method="POST")
-    assert urllib.request.urlopen(request, timeout=FRAME_S).status == 200
+    assert urllib.request.urlopen(request, timeout=PATIENCE_S).status == 200
 
 
 def is_refused(response: proto.SignalResponse) -> bool:
@@ -42,7 +43,7 @@ def is_refused(response: proto.SignalResponse) -> bool:
     return response.WhichOneof("message") == "leave" and leave.reason == models.STATE_MISMATCH and leave.action == proto.LeaveRequest.RECONNECT
 
 
-def closes(session: Session, seconds: float = FRAME_S) -> int:
+def closes(session: Session, seconds: float = PATIENCE_S) -> int:
     """Close code of the server."""
     end = time.monotonic() + seconds
     while True:
@@ -75,7 +76,7 @@ def test_ten_crashed_rooms_leave_nothing_behind(node, room_name):
         with Session(node, token(f"{room_name}-{number}", "ada")) as ada:
             crash(node, f"{room_name}-{number}")
             assert is_refused(ada.receive("leave"))
-    end = time.monotonic() + FRAME_S
+    end = time.monotonic() + PATIENCE_S
     while has(node, room_name):
         assert time.monotonic() < end, "crashed rooms are still listed"
         time.sleep(0.1)
@@ -138,7 +139,7 @@ def test_listeners_of_a_large_room_are_announced_in_batches(node, room_name):
         crowd = [stack.enter_context(Session(node, token(room_name, f"listener-{number}"))) for number in range(LARGE_ROOM + 25)]
         wanted = {sid(session) for session in crowd}
         seen: list[set[str]] = []
-        end = time.monotonic() + 2 * BATCH_S + FRAME_S
+        end = time.monotonic() + 2 * BATCH_S + PATIENCE_S
         while set().union(*seen) != wanted:
             assert time.monotonic() < end, f"{len(wanted - set().union(*seen))} are never announced"
             seen.append({each.sid for each in first.receive("update").update.participants})
@@ -173,7 +174,7 @@ def test_the_room_configuration_of_a_token_is_applied(node, room_name):
         assert ada.join.room.metadata == "hello" and ada.join.room.departure_timeout == 1
         ada.send(leave=proto.LeaveRequest())
         assert closes(ada) == 1000
-    end = time.monotonic() + FRAME_S
+    end = time.monotonic() + PATIENCE_S
     while has(node, room_name):
         assert time.monotonic() < end, "the room still exists after its departure timeout"
         time.sleep(0.1)

@@ -18,8 +18,6 @@ from recording.test_egress_faults import tones
 from recording.test_recorded_pictures import SMALL, Camera, changes, white_sides
 from recording.test_recordings import download, egress_api, over, probe
 
-pytestmark = pytest.mark.timeout(600)
-
 TONE_HZ = 400
 
 

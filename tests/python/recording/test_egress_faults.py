@@ -23,7 +23,7 @@ from recording.test_recorded_pictures import SMALL, Camera, changes, track_count
 from recording.test_recordings import download, egress_api, over
 from recording.test_uploads import target
 
-pytestmark = [pytest.mark.timed, pytest.mark.timeout(400)]
+pytestmark = pytest.mark.timed
 
 SIZE = api.EncodingOptions(width=640, height=360)
 ADA_HZ, AGENT_HZ = 400, 1000

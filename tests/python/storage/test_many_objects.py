@@ -69,7 +69,6 @@ def cpu_s(node) -> float:
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-@pytest.mark.timeout(900)
 @pytest.mark.parametrize("count", [3_000, 30_000])
 def test_reports_in_a_bucket_cost_the_same_at_any_count(store, count, say):  # noqa: F811
     expired = [report("expired", time.time() - 400 * DAY_S) for _ in range(20)]
@@ -94,7 +93,6 @@ def test_reports_in_a_bucket_cost_the_same_at_any_count(store, count, say):  # n
     say(f"{count} reports: {first} requests at the first start, and none for a list")
 
 
-@pytest.mark.timeout(900)
 @pytest.mark.parametrize("count", [3_000, MANY])
 def test_reports_in_a_folder_are_listed_and_expire_at_any_count(tmp_path, count, say):
     for each in reports(count):

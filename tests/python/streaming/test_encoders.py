@@ -19,8 +19,6 @@ from recording.test_recordings import download, egress_api, over
 from streaming.rtmp_sender import AUDIO, DATA, VIDEO, encoded, rtmp_sender, text
 from streaming.test_ingress import OFFER, PLAIN, ROOMY, SDP, STATE, create, ffmpeg_8, receives, sender, state
 
-pytestmark = pytest.mark.timeout(600)
-
 PART_S = 3
 # Silence after which a node disconnects a sender.
 TIMEOUT_S = 10

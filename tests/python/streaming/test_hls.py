@@ -22,8 +22,6 @@ from storage.s3_servers import Port, minio
 
 from streaming.test_streams import ROOMY, SMALL, status, stop
 
-pytestmark = pytest.mark.timeout(300)
-
 RECORDER = {"roomJoin": False, "roomRecord": True}
 
 

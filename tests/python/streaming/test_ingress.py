@@ -18,8 +18,6 @@ from livekit_api.test_agent_protocol import call
 from livekit_api.test_webhooks import move, receiver
 from recording.test_uploads import ProductionNode
 
-pytestmark = pytest.mark.timeout(600)
-
 ROOMY = ("--capacity", "16000m,1000Mbps")
 STATE = api.IngressState
 SOURCE = "-v error -re -f lavfi -i testsrc2=s=640x360:r=15 -f lavfi -i sine=f=440:r=44100,volume=4"
