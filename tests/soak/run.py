@@ -12,7 +12,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from growth import judge_growth, judge_outcomes
-from harness import signal_client
 from harness.netns import run
 from harness.node import ROOT
 from livekit import api

@@ -40,6 +40,7 @@ impl RunningRoom {
                     let certificate = certificate.get_or_insert_with(|| self.context.media.new_certificate());
                     self.start_session(*start, Arc::clone(certificate)).await;
                 }
+                RoomEffect::Closed { is_elsewhere, report } => self.close(is_elsewhere, report).await,
                 effect => self.perform(effect),
             }
         }
@@ -54,7 +55,7 @@ impl RunningRoom {
         let context = &self.context;
         let room = self.key();
         match effect {
-            RoomEffect::StartSession(_) => {}
+            RoomEffect::StartSession(_) | RoomEffect::Closed { .. } => {}
             RoomEffect::ResumeSession { sid, websocket, resume } => self.resume_session(&sid, websocket, resume),
             RoomEffect::To { sid, message } => self.send_to(&sid, ParticipantMessage::Room(message)),
             RoomEffect::Recorded { sid, number, .. } => {
@@ -125,7 +126,6 @@ impl RunningRoom {
             }
             RoomEffect::Recovered(report) => self.record_recovery(report),
             RoomEffect::EndTokens(tokens) => self.end_tokens(tokens),
-            RoomEffect::Closed { is_elsewhere, report } => self.close(is_elsewhere, report),
             RoomEffect::AnswerAfterDrop { standby, answers } => self.answer_after_drop(standby, answers),
             RoomEffect::Stop => self.myself.stop(None),
         }
@@ -205,11 +205,11 @@ impl RunningRoom {
     }
 
     /// The actor ends after the messages that have arrived so far.
-    fn close(&self, is_elsewhere: bool, report: Option<Report>) {
+    async fn close(&mut self, is_elsewhere: bool, report: Option<Report>) {
         let context = &self.context;
         let room = self.key();
         if !is_elsewhere {
-            context.webhooks.queue.push(WebhookMessage::RoomClosed(room));
+            context.webhooks.end_room(room).await;
         }
 
         context.rooms.remove(&room);

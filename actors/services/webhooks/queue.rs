@@ -77,6 +77,13 @@ pub enum WebhookMessage {
     },
     /// The room no longer keeps its events.
     RoomClosed(RoomKey),
+    /// Like `RoomClosed`, for a room whose replica is about to be dropped.
+    RoomEnded {
+        /// The room.
+        room: RoomKey,
+        /// Receives a value once the room's undelivered events are on their way to the other nodes.
+        reply: oneshot::Sender<()>,
+    },
     /// Do not send these events: another node does, such as the room's next host.
     Stop {
         /// Name of the room.

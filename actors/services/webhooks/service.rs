@@ -4,9 +4,12 @@ use crate::attempts::Attempts;
 use crate::queue::{WebhookMessage, WebhookQueue};
 use crate::state::{Effects, Outbox, Phase};
 use crate::table::{Entry, EventTable};
+use futures_util::FutureExt;
 use parking_lot::{Mutex, MutexGuard};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{ClusterHandle, IncomingMessage, Topic, Urgency};
+use starling_jobs::Reach;
+use starling_media_types::id::RoomKey;
 use starling_room_logic::PendingWebhook;
 use starling_runtime::clock;
 use starling_runtime::encoding::{decode, encode};
@@ -17,7 +20,8 @@ use starling_storage::Storage;
 use starling_tables::Registry;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot};
+use tokio::task::coop::unconstrained;
 use tokio::time::{sleep, timeout};
 
 /// Topic of the calls about the order of events, and of the casts of released nodes.
@@ -29,6 +33,9 @@ const JOIN_WAIT: Duration = Duration::from_secs(3);
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// The pause after a reconciliation is this many times as long as the reconciliation, whose cost grows with the backlog.
 const PAUSE_FACTOR: u32 = 20;
+
+/// Time for which an ending room waits for the sender, which a stopping node may no longer have.
+const SENDER_WAIT: Duration = Duration::from_secs(1);
 
 /// The webhook events of one node.
 #[derive(Debug)]
@@ -75,6 +82,14 @@ impl Webhooks {
         self.queue.push(WebhookMessage::RoomClosed(room));
     }
 
+    /// Returns once the undelivered events of an ended room are on the links to the other nodes. The room must drop its replica only
+    /// after that: if this node died in between, no other would have its last events.
+    pub async fn end_room(&self, room: RoomKey) {
+        let (reply, published) = oneshot::channel();
+        self.queue.push(WebhookMessage::RoomEnded { room, reply });
+        let _ = timeout(SENDER_WAIT, published).await;
+    }
+
     /// Answers another node's call about the table.
     pub fn serve_table(&self, call: IncomingMessage) {
         self.registry.serve(call);
@@ -117,12 +132,7 @@ impl Webhooks {
     async fn keep_reconciled(&self) {
         loop {
             let began = clock::now();
-            let entries = self.reconcile();
-            if !entries.is_empty() {
-                // A silent node must not delay later changes.
-                let registry = Arc::clone(&self.registry);
-                tokio::spawn(async move { registry.publish_all(&entries).await });
-            }
+            self.publish(self.reconcile());
 
             sleep(((clock::now() - began) * PAUSE_FACTOR).min(CHECK_INTERVAL * 4)).await;
             // The interval ends this wait too.
@@ -130,12 +140,34 @@ impl Webhooks {
         }
     }
 
+    pub(crate) fn publish_events_of(&self, room: RoomKey) {
+        self.publish(self.update(|outbox, table, reach| outbox.room_ended(room, table, reach)));
+    }
+
+    /// Puts the entries on the links, and leaves the answers to a task: a silent node must not delay later changes.
+    fn publish(&self, entries: Vec<Entry>) {
+        if entries.is_empty() {
+            return;
+        }
+
+        let registry = Arc::clone(&self.registry);
+        let mut publication = Box::pin(async move { registry.publish_all(&entries).await });
+        // The first poll sends the calls, unless Tokio's task budget interrupts it.
+        if unconstrained(&mut publication).now_or_never().is_none() {
+            tokio::spawn(publication);
+        }
+    }
+
     /// Returns the entries to publish.
     pub(crate) fn reconcile(&self) -> Vec<Entry> {
+        self.update(Outbox::reconcile)
+    }
+
+    fn update(&self, step: impl FnOnce(&mut Outbox, &EventTable, &Reach) -> Effects) -> Vec<Entry> {
         // The lock is held until the sender has the adopted events, so that an `OrderQuery` finds them in one of both places.
         let mut outbox = self.outbox();
         let Effects { entries, casts, adopted, yielded, unstored } =
-            outbox.reconcile(&self.registry.table(), &self.reach.get());
+            step(&mut outbox, &self.registry.table(), &self.reach.get());
         if !entries.is_empty() {
             self.registry.merge(entries.clone());
         }

@@ -135,12 +135,22 @@ impl Outbox {
         self.own.values_mut().filter(|own| own.room == room).for_each(|own| own.waiting.is_in_room = false);
     }
 
+    /// Closes a room, and returns the entries of its events at once. The other events wait for the next reconciliation.
+    pub(crate) fn room_ended(&mut self, room: RoomKey, table: &EventTable, reach: &Reach) -> Effects {
+        self.room_closed(room);
+
+        let mut effects = Effects::default();
+        self.write_waiting(Some(room), table, reach, &mut effects);
+        effects.casts = effects.entries.iter().flat_map(|entry| backup_messages(table, entry)).collect();
+        effects
+    }
+
     /// Compares this node's events with the table.
     pub(crate) fn reconcile(&mut self, table: &EventTable, reach: &Reach) -> Effects {
         let mut effects = Effects::default();
         self.adopt(table, reach, &mut effects);
         self.yield_events(table, reach, &mut effects);
-        self.write_waiting(table, reach, &mut effects);
+        self.write_waiting(None, table, reach, &mut effects);
 
         for (id, state) in take(&mut self.ended) {
             let Some(known) = table.entry(&id).filter(|known| known.state != State::Done) else { continue };
@@ -195,11 +205,12 @@ impl Outbox {
         }
     }
 
-    fn write_waiting(&mut self, table: &EventTable, reach: &Reach, effects: &mut Effects) {
+    fn write_waiting(&mut self, only: Option<RoomKey>, table: &EventTable, reach: &Reach, effects: &mut Effects) {
         let mut bytes: usize = table.waiting().map(|(_, waiting)| waiting.size()).sum();
         let backup = if self.own.len() <= COPIES_MAX { backup(reach) } else { None };
         let is_stopping = self.phase == Phase::Stopping;
-        for (id, OwnEvent { waiting, queued_at, queued_us, was_refused, .. }) in &mut self.own {
+        let chosen = self.own.iter_mut().filter(|(_, own)| only.is_none_or(|room| own.room == room));
+        for (id, OwnEvent { waiting, queued_at, queued_us, was_refused, .. }) in chosen {
             waiting.copied_to = if waiting.is_in_room { None } else { backup.cloned() };
             let known = table.entry(id);
             let is_due = match known.map(|known| (&known.state, &known.sender)) {

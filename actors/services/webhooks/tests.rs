@@ -95,6 +95,20 @@ fn only_events_that_wait_are_written_and_each_once() {
 }
 
 #[test]
+fn an_ending_room_writes_its_own_events_at_once() {
+    let mut cluster = Cluster::new();
+    let urls = ["x".to_owned()].into();
+    cluster.nodes[0].add(RoomKey(2), "other".into(), event("other"), urls, cluster.now, 0);
+    cluster.nodes[0].room_closed(RoomKey(2));
+
+    let reach = cluster.reach(0);
+    let entries = cluster.nodes[0].room_ended(ROOM, &cluster.table, &reach).entries;
+
+    let written = Vec::from_iter(entries.iter().map(|entry| (entry.id.as_str(), entry.waiting().unwrap().is_in_room)));
+    assert_eq!(written, [("a", false), ("z", false)]);
+}
+
+#[test]
 fn one_node_adopts_the_events_of_a_lost_one_in_their_order() {
     let mut cluster = Cluster::new();
     cluster.nodes[0].delivered("z", "x");

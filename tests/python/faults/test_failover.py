@@ -12,8 +12,8 @@ from harness.node import ROOT
 pytestmark = [pytest.mark.failover, pytest.mark.timed]
 
 PUBLISHED = list(csv.DictReader((ROOT / "docs/failures.csv").read_text().splitlines()))
-# The published medians are of optimised nodes on an idle machine.
-ALLOWANCE_MS = 200
+# The published medians are of optimised nodes. Debug nodes add 100 ms, and a busy machine adds more.
+ALLOWANCE_MS = 300
 # The median of three runs is not decided by one stall of the machine.
 TIMED_RUNS = 3
 SCENARIOS = (

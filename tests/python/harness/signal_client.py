@@ -1,6 +1,5 @@
 """Signaling client without WebRTC: sends LiveKit's frames over a WebSocket, also those that no SDK would send."""
 
-from harness.process import PATIENCE_S
 import base64
 import contextlib
 import select
@@ -13,6 +12,7 @@ from livekit.protocol import rtc as proto
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import ClientConnection, connect
 
+from harness.process import PATIENCE_S
 
 
 def join_request(request: proto.JoinRequest | bytes, compression: int = 0) -> str:
@@ -57,7 +57,9 @@ def open_socket(node, token: str, path: str, security: ssl.SSLContext | None = N
     url, headers = f"{'wss' if security else 'ws'}://{node.address}{path}", {"Authorization": f"Bearer {token}"}
     if security:
         security.sslsocket_class = LockedTlsSocket
-    return connect(url, ssl=security, additional_headers=headers, open_timeout=PATIENCE_S, close_timeout=2, max_size=None, compression=None, legacy=True)
+    return connect(
+        url, ssl=security, additional_headers=headers, open_timeout=PATIENCE_S, close_timeout=2, max_size=None, compression=None, legacy=True
+    )
 
 
 def open_feed(node, headers: dict, query: str = "") -> ClientConnection:

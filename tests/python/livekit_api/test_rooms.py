@@ -1,6 +1,5 @@
 """Rooms with signaling clients alone: crashes, resumes, limits and timeouts, without WebRTC."""
 
-from harness.process import PATIENCE_S
 import base64
 import contextlib
 import json
@@ -10,6 +9,7 @@ import urllib.request
 
 import pytest
 from harness.node import claims, sign, token
+from harness.process import PATIENCE_S
 from harness.signal_client import Session, join_path
 from livekit.protocol import models
 from livekit.protocol import rtc as proto

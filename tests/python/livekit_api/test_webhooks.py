@@ -10,8 +10,11 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
-from harness.cluster import cluster_of, operate, rooms
+from harness.cluster import Cluster, cluster_of, metric, operate, post, rooms
+from harness.cluster import until as soon
+from harness.node import server_token, token
 from harness.participant import participants, until
+from harness.signal_client import Session
 from livekit import api
 from recording.test_recordings import egress_api
 
@@ -114,6 +117,37 @@ async def test_webhooks_survive_their_host_while_the_receiver_is_down(room_name,
     ]
     ids = [each.id for each in webhooks.events]
     assert len(ids) == len(set(ids))
+
+
+@pytest.mark.gate
+def test_deleted_rooms_report_their_end_although_their_host_dies():
+    """The host dies as soon as it has confirmed the last deletion."""
+    names = [f"room-{number}" for number in range(4)]
+    with receiver() as webhooks, Cluster(webhooks.flags) as cluster:
+        webhooks.is_down = True
+        host = cluster.start("host")
+        for name in names:
+            room_service(host, "CreateRoom", name=name)
+        # With a backlog, the host compares its events with the table less often.
+        for number in range(400):
+            with Session(host, token("backlog", f"guest-{number}")) as guest:
+                guest.leave()
+
+        others = [cluster.start(name) for name in ("two", "three")]
+        cluster.await_all()
+        soon("all rooms have a replica", lambda: sum(metric(node, "starling_rooms_copies") for node in others) >= len(names))
+        for name in names:
+            room_service(host, "DeleteRoom", room=name)
+        host.kill()
+        webhooks.is_down = False
+
+        for name in names:
+            soon(f"{name} has finished", lambda name=name: ("room_finished", "") in webhooks.names(name))
+
+
+def room_service(node, method: str, **body) -> None:
+    status, answer = post(node, f"/twirp/livekit.RoomService/{method}", server_token(roomCreate=True), body)
+    assert status == 200, answer
 
 
 def move(node, room_name: str, to: str) -> None:

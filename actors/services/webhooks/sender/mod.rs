@@ -137,6 +137,10 @@ impl WebhookSender {
                 self.webhooks.outbox().room_closed(room);
                 self.webhooks.has_changed.notify_one();
             }
+            WebhookMessage::RoomEnded { room, reply } => {
+                self.webhooks.publish_events_of(room);
+                let _ = reply.send(());
+            }
             WebhookMessage::Query { query, reply } => drop(reply.send(self.earlier_events(&query))),
         }
     }
