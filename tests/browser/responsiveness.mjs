@@ -103,12 +103,13 @@ async function measure(stage, backstage) {
 }
 
 const [browser, botBrowser, node] = [await Browser.open(), await Browser.open(), await Node.open()];
-const stage = new Stage({ browser, node, own: true, story: {} });
-const backstage = Object.assign(new Stage({ browser: botBrowser, node, story: {} }), { room: stage.room });
+const stage = new Stage({ browser, node, room: 'responsiveness' });
+const backstage = new Stage({ browser: botBrowser, node, room: stage.room });
 try {
   process.exitCode = (await measure(stage, backstage)) ? 0 : 1;
 } finally {
   await botBrowser.close();
   await stage.close();
+  await node.stop();
   await browser.close();
 }

@@ -1,4 +1,4 @@
-// Participants in one browser, as a program for tests/python/sdk_program.py. Each has a page that runs SCRIPT; commands are the
+// Participants in one browser, as a program for tests/python/harness/sdk_program.py. Each has a page that runs SCRIPT; commands are the
 // methods of its `window.participant`, and in Chromium `window.emit` prints an event. usage: serve.mjs SCRIPT [firefox]
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';

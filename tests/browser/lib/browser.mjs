@@ -1,4 +1,4 @@
-// Chromium, which all stories share, and its participants. Each is a page with a context of its own that runs
+// Chromium, which the stories of a worker share, and its participants. Each is a page with a context of its own that runs
 // page/participant.js.
 import path from 'node:path';
 import { chromium } from 'playwright-core';
@@ -53,10 +53,6 @@ export class Browser {
 
   get url() {
     return this.#pages.url;
-  }
-
-  get alive() {
-    return this.#chromium.isConnected();
   }
 
   /** Opens a page in a new context; `policy` is the candidate policy of page/hooks.js, and `init` runs before the page's scripts. */

@@ -1,13 +1,13 @@
 // A class of bots with tiny cameras and microphones, and the faults that its viewers must survive.
 import { spawn } from 'node:child_process';
 import path from 'node:path';
-import { until } from './check.mjs';
+import { PATIENCE_MS, until } from './check.mjs';
 import { awaitMembers, getAdmin, moveRoom, withCluster } from './cluster.mjs';
+import { needBuilt } from './needs.mjs';
 import { BINARY } from './node.mjs';
 
 const CHAOS = process.env.STARLING_CHAOS ?? path.join(path.dirname(BINARY), 'starling-chaos');
 const NAMES = ['one', 'two', 'three'];
-const FILLED_MS = 60_000;
 /** The room stays on one node, so that it moves and fails as a whole. */
 const FLAGS = ['--config-body', 'room: {subroom_size: 0}'];
 
@@ -16,6 +16,7 @@ const FLAGS = ['--config-body', 'room: {subroom_size: 0}'];
  * until the viewer has all its pictures. That must hold at first, after a move, and after the new host was killed.
  */
 export function watchClass(room, { people, microphones }, watch) {
+  needBuilt(CHAOS, 'cargo build -p starling-chaos');
   return withCluster(NAMES, FLAGS, async nodes => {
     await awaitMembers(nodes);
     const [entry] = nodes;
@@ -24,7 +25,7 @@ export function watchClass(room, { people, microphones }, watch) {
     });
     const listed = async () => (await getAdmin(entry, 'rooms')).rooms.find(({ name }) => name === room);
     try {
-      await until(`${people} people have joined`, async () => (await listed())?.participants.length === people, FILLED_MS, 500);
+      await until(`${people} people have joined`, async () => (await listed())?.participants.length === people, PATIENCE_MS, 500);
       const awaitPictures = await watch(entry);
       await awaitPictures('at first');
 
@@ -33,7 +34,7 @@ export function watchClass(room, { people, microphones }, watch) {
       await awaitPictures('after a move');
 
       process.kill(nodes[NAMES.indexOf(host)].pid, 'SIGKILL');
-      await until('the room has another host', async () => ![undefined, host].includes((await listed())?.host), FILLED_MS, 200);
+      await until('the room has another host', async () => ![undefined, host].includes((await listed())?.host), PATIENCE_MS, 200);
       await awaitPictures('after its host was killed');
     } finally {
       bots.kill();

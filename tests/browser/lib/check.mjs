@@ -1,15 +1,7 @@
-// Helpers for stories besides node:assert: skipping with a reason, and polling.
+// Waiting for events.
 
 /** Timeout for everything that a story does not measure. A busy machine is many times slower than an idle one. */
-export const PATIENCE_MS = 60_000;
-
-/** Ends a story that cannot run here; the reason is printed and counted. */
-export class Skip extends Error {}
-
-/** Skips the running story. */
-export function skip(reason) {
-  throw new Skip(reason);
-}
+export const PATIENCE_MS = 120_000;
 
 export const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
 
@@ -22,7 +14,8 @@ export async function until(what, probe, ms = PATIENCE_MS, every = 100) {
       last = await probe();
       if (last) return last;
     } catch (error) {
-      if (error instanceof Skip) throw error;
+      // Playwright does not export the class of the error that `test.skip` throws.
+      if (error.message?.startsWith('Test is skipped')) throw error;
       last = error;
     }
     if (Date.now() > end) throw new Error(`not within ${ms} ms: ${what} (last: ${last instanceof Error ? last.message : JSON.stringify(last)})`);

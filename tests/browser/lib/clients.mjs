@@ -2,7 +2,6 @@
 // It has some of: `publishes`, `received()` with counters of sound and pictures, `send(text)`, `texts()`, `failures` and `close()`.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import path from 'node:path';
 import { until } from './check.mjs';
 import { sendRtmp, sendWhip } from './encoders.mjs';
 import { Firefox } from './firefox.mjs';
@@ -114,7 +113,7 @@ export const CLIENTS = {
       'tone.ogg': 'sine=r=48000,volume=4 -c:a libopus -page_duration 20000',
       'camera.ivf': 'testsrc2=s=160x90:r=10 -c:v libvpx -deadline realtime -g 10',
     })) {
-      const file = path.resolve(import.meta.dirname, '../../../target/e2e', name);
+      const file = stage.outputPath(name);
       execFileSync('ffmpeg', [...`-v error -y -t 120 -f lavfi -i ${source}`.split(' '), file]);
       await program.do('publish_file', { file });
     }
@@ -181,7 +180,7 @@ export async function meets(ada, guest, text) {
         ]
       : []) {
       await from.send(text);
-      await until(`${to === ada ? 'ada' : 'the guest'} has the message "${text}"`, async () => (await to.texts()).includes(text), 15_000);
+      await until(`${to === ada ? 'ada' : 'the guest'} has the message "${text}"`, async () => (await to.texts()).includes(text));
     }
   } finally {
     assert.deepEqual(guest.failures ?? [], []);

@@ -5,18 +5,17 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { test } from '@playwright/test';
 import WebSocket from 'ws';
-import { skip, until } from './check.mjs';
+import { until } from './check.mjs';
 import { BINARY, Node } from './node.mjs';
-
-const READY_MS = 15_000;
 
 /**
  * Starts nodes with these names and the first one as seed. `args` are flags, or a function from names to flags. All
- * nodes end after `run`; an error gets their logs.
+ * nodes end after `run`.
  */
 export async function withCluster(names, args, run) {
-  if (process.env.STARLING_E2E_URL) skip('needs nodes of its own');
+  if (process.env.STARLING_E2E_URL) test.skip(true, 'needs nodes of its own');
   const directory = mkdtempSync(path.join(tmpdir(), 'starling-cluster-'));
   const nodes = [];
   try {
@@ -28,9 +27,6 @@ export async function withCluster(names, args, run) {
       nodes.push(await Node.start(['--node-id', name, '--cluster-port', '0', '--cluster-key-file', key, ...seeds, ...own]));
     }
     return await run(nodes);
-  } catch (error) {
-    error.message += `\n${nodes.map((node, index) => `--- ${names[index]}\n${node.log}`).join('\n')}`;
-    throw error;
   } finally {
     await Promise.allSettled(nodes.map(node => node.stop()));
     rmSync(directory, { recursive: true, force: true });
@@ -39,14 +35,10 @@ export async function withCluster(names, args, run) {
 
 /** Waits until every node lists all nodes as serving. */
 export function awaitMembers(nodes, token) {
-  return until(
-    `${nodes.length} members everywhere`,
-    async () => {
-      const views = await Promise.all(nodes.map(node => getAdmin(node, 'cluster', token)));
-      return views.every(({ members }) => members.filter(member => member.state === 'serving' && member.ready).length === nodes.length);
-    },
-    READY_MS,
-  );
+  return until(`${nodes.length} members everywhere`, async () => {
+    const views = await Promise.all(nodes.map(node => getAdmin(node, 'cluster', token)));
+    return views.every(({ members }) => members.filter(member => member.state === 'serving' && member.ready).length === nodes.length);
+  });
 }
 
 /** `GET` request to the admin API. */

@@ -5,7 +5,6 @@ import { accessibilityProblems } from './axe.mjs';
 import { PATIENCE_MS, until } from './check.mjs';
 import { awaitMembers, getAdmin, withCluster } from './cluster.mjs';
 
-const CONNECTED_MS = 30_000;
 export const DESKTOP = { width: 1280, height: 720 };
 export const PHONE = { width: 390, height: 844 };
 
@@ -24,7 +23,7 @@ export async function joinMeeting(
 export const inMeeting = page => page.locator('[data-control=leave]').waitFor();
 
 /** Modes of a story that runs in a small room, and in one whose participants have a part each. */
-export const ROOM_MODES = [null, 'subrooms'];
+export const ROOM_MODES = ['whole room', 'subrooms'];
 
 /** Like `withCluster`, once all nodes serve. In the mode `subrooms`, the story's room has to grow onto a second node. */
 export function withMeeting(stage, names, args, run) {
@@ -43,22 +42,21 @@ export function withMeeting(stage, names, args, run) {
 }
 
 /**
- * The `run` of a story on three nodes. `tell` gets `nodes`, `kill()` for the room's host, and `join(name, options)`, which joins at the
+ * Runs a story on three nodes. `tell` gets `nodes`, `kill()` for the room's host, and `join(name, options)`, which joins at the
  * next living node in turn and returns the page once it is in the meeting.
  */
-export function onThreeNodes(tell) {
+export function onThreeNodes(stage, tell) {
   const names = ['one', 'two', 'three'];
-  return stage =>
-    withMeeting(stage, names, [], async nodes => {
-      let joins = 0;
-      const join = async (name, options) => {
-        const alive = nodes.filter(node => !node.exit);
-        const page = await joinMeeting(stage, alive[joins++ % alive.length], name, options);
-        await inMeeting(page);
-        return page;
-      };
-      await tell(stage, { nodes, join, kill: () => killHost(nodes, names, stage.room) });
-    });
+  return withMeeting(stage, names, [], async nodes => {
+    let joins = 0;
+    const join = async (name, options) => {
+      const alive = nodes.filter(node => !node.exit);
+      const page = await joinMeeting(stage, alive[joins++ % alive.length], name, options);
+      await inMeeting(page);
+      return page;
+    };
+    await tell({ nodes, join, kill: () => killHost(nodes, names, stage.room) });
+  });
 }
 
 /** Whether a page shows the microphone of a participant as on. */
@@ -110,7 +108,7 @@ export async function killHost(nodes, names, room) {
 
 /** Waits until the pages are connected again. */
 export const awaitConnected = pages =>
-  Promise.all(pages.map(page => until('the page is connected', () => page.evaluate(() => window.starling.room.state === 'connected'), CONNECTED_MS)));
+  Promise.all(pages.map(page => until('the page is connected', () => page.evaluate(() => window.starling.room.state === 'connected'))));
 
 /** Takes screenshots on a desktop and a phone, and returns what axe finds. */
 export async function lookAt(stage, page, name) {

@@ -4,25 +4,35 @@ import { spawn } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { skip, until } from './check.mjs';
+import { test } from '@playwright/test';
+import { until } from './check.mjs';
+import { ROOT } from './needs.mjs';
 
-const ROOT = path.resolve(import.meta.dirname, '../../..');
 export const BINARY = process.env.STARLING_BINARY ?? path.join(ROOT, 'target/debug/starling');
 const LOG_LINES = 400; // kept for the report of a failed story
 
 /** Flags of the node that all stories rely on. The node writes its ports to a file. */
 const flags = portsFile => ['--dev', '--test-switches', '--ports-file', portsFile, '--port', '0', '--udp-port', '0', '--any-tcp-port'];
 
+/** Flags for a node that Firefox uses: it sends no media to loopback addresses. The second address is that of tests/isolate. */
+export const FOR_FIREFOX = ['--bind', '127.0.0.1', '--bind', '192.0.2.2'];
+
 export class Node {
+  /** The nodes that the running story has started. */
+  static started = [];
+
   #child;
   #directory;
   #log = [];
+  name = 'node';
   ports;
   exit;
 
   /** Starts a node on free loopback ports, with `args` after the base flags. */
   static async start(args = [], environment = {}) {
     const node = new Node();
+    Node.started.push(node);
+    if (args.includes('--node-id')) node.name = args[args.indexOf('--node-id') + 1];
     node.#directory = mkdtempSync(path.join(tmpdir(), 'starling-e2e-'));
     const file = path.join(node.#directory, 'ports.json');
     node.#child = spawn(BINARY, [...flags(file), ...args], {
@@ -75,7 +85,7 @@ export class Node {
   static open(args) {
     const url = process.env.STARLING_E2E_URL;
     if (!url) return Node.start(args);
-    if (args?.length) skip('needs a node with flags of its own');
+    test.skip(args?.length > 0, 'needs a node with flags of its own');
     return Promise.resolve(Node.external(url));
   }
 
@@ -84,7 +94,13 @@ export class Node {
   }
 
   get pid() {
-    return this.#child?.pid ?? skip('needs the process id of the node');
+    this.#skipIfExternal('needs the process id of the node');
+    return this.#child.pid;
+  }
+
+  /** Calls Playwright only for an external server, because scripts use nodes outside of tests. */
+  #skipIfExternal(reason) {
+    if (this.external) test.skip(true, reason);
   }
 
   #address(list, family) {
@@ -100,7 +116,8 @@ export class Node {
 
   /** `host:port` of UDP media. */
   udp(family = 4) {
-    return this.#address(this.ports.udp, family) ?? skip('the UDP port of the server is unknown');
+    this.#skipIfExternal('the UDP port of the server is unknown');
+    return this.#address(this.ports.udp, family);
   }
 
   get url() {
@@ -113,7 +130,7 @@ export class Node {
 
   /** `GET /debug/rooms`. */
   async debug() {
-    if (this.external) skip('needs /debug/rooms of Starling');
+    this.#skipIfExternal('needs /debug/rooms of Starling');
     const response = await fetch(`${this.url}/debug/rooms`);
     if (!response.ok) throw new Error(`/debug/rooms answered ${response.status}`);
     // Track keys have 64 bits, which a number would round.
@@ -162,7 +179,7 @@ export class Node {
   /** Drops shares (0 to 1) of the datagrams: `media_in`, `media_out`, `handshake`, `data`. Without an argument nothing is dropped. */
   async impair(shares = {}) {
     if (this.external) {
-      if (Object.keys(shares).length) skip('needs /debug/impair of Starling');
+      test.skip(Object.keys(shares).length > 0, 'needs /debug/impair of Starling');
       return;
     }
     const body = { media_in: 0, media_out: 0, handshake: 0, data: 0, ...shares };

@@ -1,9 +1,9 @@
 // PowerPoint files for the meeting page.
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { skip } from './check.mjs';
+import { needProgram } from './needs.mjs';
 
 export const PPTX = 'application/vnd.openxmlformats-officedocument.presentationml.presentation';
 const NAMESPACES = Object.entries({ office: 'office', style: 'style', text: 'text', draw: 'drawing', svg: 'svg-compatible' })
@@ -12,7 +12,8 @@ const NAMESPACES = Object.entries({ office: 'office', style: 'style', text: 'tex
 
 /** Has LibreOffice save one slide for each colour. Skips the story where nodes cannot convert. */
 export function powerPoint(colours) {
-  if (['soffice', 'bwrap'].some(program => spawnSync(program, ['--version']).error)) skip("needs Debian's libreoffice-impress and bubblewrap");
+  needProgram('soffice', 'libreoffice-impress');
+  needProgram('bwrap', 'bubblewrap');
   const style = (colour, index) =>
     `<style:style style:name="s${index}" style:family="graphic">
       <style:graphic-properties draw:fill="solid" draw:fill-color="#${Buffer.from(colour).toString('hex')}"/></style:style>`;

@@ -1,22 +1,11 @@
-// Ports for servers that cannot choose their own.
-import { randomInt } from 'node:crypto';
-import { once } from 'node:events';
-import { createServer } from 'node:net';
+// Ports for servers that cannot choose their own. All ports are free in a worker's network namespace.
 
 /** Below Linux's ephemeral ports, one of which any connection could take before the server has opened it. */
-const PORTS = [24_000, 32_768];
+let next = 24_000;
 
-export async function freePort() {
-  for (;;) {
-    const port = randomInt(...PORTS);
-    const probe = createServer().listen(port, '127.0.0.1');
-    try {
-      await once(probe, 'listening');
-    } catch (error) {
-      if (error.code === 'EADDRINUSE') continue;
-      throw error;
-    }
-    await once(probe.close(), 'close');
-    return port;
-  }
+/** Returns the first of `count` consecutive ports that this worker has not handed out before. */
+export function reservePorts(count = 1) {
+  const first = next;
+  next += count;
+  return first;
 }

@@ -2,6 +2,7 @@
 // the traffic.
 import dgram from 'node:dgram';
 import net from 'node:net';
+import { seededRandom } from './random.mjs';
 
 /** TCP proxy for the node's HTTP and WebSocket port. */
 export class TcpProxy {
@@ -75,6 +76,7 @@ export class UdpProxy {
   #latencyMs = 0;
   #busyUntil = 0;
   #loss = 0;
+  #random = seededRandom(1);
   rebinds = 0;
   dropped = 0;
 
@@ -85,7 +87,7 @@ export class UdpProxy {
     proxy.#target = { address: hostname === '0.0.0.0' ? '127.0.0.1' : hostname, port: Number(port) };
     proxy.#front = dgram.createSocket('udp4');
     proxy.#front.on('message', (message, from) => {
-      if (Math.random() < proxy.#loss) return;
+      if (proxy.#random() < proxy.#loss) return;
       const key = `${from.address}:${from.port}`;
       if (!proxy.#clients.has(key)) proxy.#clients.set(key, { from, upstream: proxy.#upstream(from) });
       proxy.#clients.get(key).upstream.send(message, proxy.#target.port, proxy.#target.address);
@@ -105,7 +107,7 @@ export class UdpProxy {
   }
 
   #deliver(message, client) {
-    if (Math.random() < this.#loss) return;
+    if (this.#random() < this.#loss) return;
     const now = performance.now();
     const start = Math.max(now, this.#busyUntil);
     if (start - now > QUEUE_MS) {

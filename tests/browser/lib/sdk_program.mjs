@@ -1,22 +1,15 @@
-// Participants of the SDKs for Python and Go, each in a process of its own. tests/python/sdk_program.py describes their JSON lines.
-import { spawn, spawnSync } from 'node:child_process';
+// Participants of the SDKs for Python and Go, each in a process of its own.
+// tests/python/harness/sdk_program.py describes their JSON lines.
+import { spawn } from 'node:child_process';
 import path from 'node:path';
 import readline from 'node:readline';
-import { PATIENCE_MS, skip, until } from './check.mjs';
+import { PATIENCE_MS, until } from './check.mjs';
+import { needBuilt, needGo, ROOT } from './needs.mjs';
 
-const TESTS = path.resolve(import.meta.dirname, '../..');
-const PYTHON = process.env.STARLING_E2E_PYTHON ?? path.join(TESTS, '.venv/bin/python');
-const goPrograms = new Map();
-
-/** Compiles a program of tests/go; returns its path. Skips the story without Go. */
-export function buildGo(name) {
-  if (goPrograms.has(name)) return goPrograms.get(name);
-  if (spawnSync('go', ['version']).error) skip('needs Go');
-  const binary = path.join(TESTS, `../target/go-${name}`);
-  const built = spawnSync('go', ['build', '-o', binary, `./${name}`], { cwd: path.join(TESTS, 'go'), encoding: 'utf8' });
-  if (built.status !== 0) throw new Error(`go build: ${built.stderr}`);
-  goPrograms.set(name, binary);
-  return binary;
+/** Starts a module of tests/python as a program. */
+function spawnPython(module) {
+  const python = process.env.STARLING_E2E_PYTHON ?? needBuilt('tests/.venv/bin/python', 'tests/run creates it');
+  return spawn(python, ['-m', module], { env: { ...process.env, PYTHONPATH: path.join(ROOT, 'tests/python') } });
 }
 
 export class SdkProgram {
@@ -29,10 +22,10 @@ export class SdkProgram {
   events = [];
   log = '';
 
-  /** `sdk` is `python` (a `file` of tests/python) or `go` (tests/go/participant). */
-  constructor(sdk, file = 'participant.py') {
+  /** `sdk` is `python` (a `module` of tests/python) or `go` (tests/go/participant). */
+  constructor(sdk, module = 'harness.participant') {
     this.#sdk = sdk;
-    this.#child = sdk === 'go' ? spawn(buildGo('participant')) : spawn(PYTHON, [path.join(TESTS, 'python', file)]);
+    this.#child = sdk === 'go' ? spawn(needGo('participant')) : spawnPython(module);
     this.#child.stdin.on('error', () => {});
     this.#child.stderr.setEncoding('utf8').on('data', text => (this.log += text));
     readline.createInterface({ input: this.#child.stdout }).on('line', line => {

@@ -1,14 +1,15 @@
 // A PulseAudio server whose speaker discards the sound. Without any speaker, Firefox never starts an AudioContext.
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { skip, until } from './check.mjs';
+import { until } from './check.mjs';
+import { needProgram } from './needs.mjs';
 
 /** Calls `run` with the environment variables that lead to the server. */
 export async function withSoundServer(run) {
-  if (spawnSync('pulseaudio', ['--version']).error) skip('needs PulseAudio (Debian package pulseaudio)');
+  needProgram('pulseaudio');
   const folder = mkdtempSync(path.join(tmpdir(), 'starling-sound-'));
   const socket = path.join(folder, 'socket');
   const modules = ['-L', 'module-null-sink', '-L', `module-native-protocol-unix auth-anonymous=1 socket=${socket}`];

@@ -1,5 +1,5 @@
-// Environment of one story: a room, participants, the node, proxies; all of them are closed at the end.
-import { randomBytes } from 'node:crypto';
+// Environment of one story: a room and a node, and the participants and proxies that are closed at its end.
+import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { Participant } from './browser.mjs';
 import { TcpProxy, UdpProxy } from './proxy.mjs';
@@ -8,7 +8,6 @@ import { accessToken } from './token.mjs';
 
 export class Stage {
   #browser;
-  #own;
   #output;
   #participants = [];
   #others = [];
@@ -17,13 +16,12 @@ export class Stage {
   mode;
   room;
 
-  constructor({ browser, node, own, story, output }) {
+  constructor({ browser, node, mode, room, output }) {
     this.#browser = browser;
-    this.#own = own;
     this.#output = output;
     this.node = node;
-    this.mode = story.mode;
-    this.room = `story-${randomBytes(4).toString('hex')}`;
+    this.mode = mode;
+    this.room = room;
   }
 
   /** True if the clients use a single peer connection. */
@@ -100,22 +98,27 @@ export class Stage {
     return visit;
   }
 
-  async screenshot(page, name) {
-    await page.screenshot({ path: path.join(this.#output, `${name}.png`) });
+  /** Path of a file in the story's output folder. */
+  outputPath(name) {
+    mkdirSync(this.#output, { recursive: true });
+    return path.join(this.#output, name);
   }
 
+  async screenshot(page, name) {
+    await page.screenshot({ path: this.outputPath(`${name}.png`) });
+  }
+
+  /** The consoles of all pages, and the output of all programs. */
   report() {
     const participants = this.#participants.map(participant => `--- console of ${participant.label}\n${participant.console}`);
     const visits = this.#contexts.map(visit => `--- console of ${visit.page.url()}\n${visit.lines.join('\n')}`);
     const others = this.#others.filter(other => other.log).map(other => `--- ${other.constructor.name}\n${other.log}`);
-    return [...participants, ...visits, ...others, `--- node\n${this.node?.log ?? ''}`].join('\n\n');
+    return [...participants, ...visits, ...others].join('\n\n');
   }
 
   async close() {
     await Promise.allSettled(this.#participants.map(participant => participant.close()));
     await Promise.allSettled(this.#contexts.map(({ context }) => context.close()));
     await Promise.allSettled(this.#others.map(other => other.close()));
-    if (this.#own) await this.node.stop();
-    else if (!this.node.exit) await this.node.impair().catch(() => {});
   }
 }

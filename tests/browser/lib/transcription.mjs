@@ -50,8 +50,8 @@ export async function withTranscription(run) {
   }
 }
 
-/** The `run` of a story in which Bob speaks, and the host Ada reads captions. */
-export const whileAdaReads = (names, tell) => stage =>
+/** Runs a story in which Bob speaks, and the host Ada reads captions. */
+export const whileAdaReads = (stage, names, tell) =>
   withTranscription(endpoint =>
     withMeeting(stage, names, endpoint.args, async nodes => {
       const ada = await joinMeeting(stage, nodes[0], 'Ada', { mic: '0', video: { roomAdmin: true, roomRecord: true } });
@@ -65,6 +65,6 @@ export const whileAdaReads = (names, tell) => stage =>
         endpoint.answer = text;
         return until(`the caption "${text}"`, async () => (await page.locator('.caption').allInnerTexts()).includes(`Bob\n${text}`));
       };
-      await tell(stage, { nodes, endpoint, ada, bob, captioned });
+      await tell({ nodes, endpoint, ada, bob, captioned });
     }),
   );

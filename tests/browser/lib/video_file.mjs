@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { until } from './check.mjs';
 import { openActivity, pickFile } from './meeting.mjs';
+import { needProgram } from './needs.mjs';
 import { BLUE, GREEN } from './pdf.mjs';
 
 export const TONE_HZ = 880;
@@ -13,6 +14,7 @@ export const GREEN_FROM = 60;
 
 /** Two minutes of WebM with a tone. */
 export function videoFile() {
+  needProgram('ffmpeg');
   const folder = mkdtempSync(path.join(tmpdir(), 'starling-video-'));
   const file = path.join(folder, 'film.webm');
   const scene = colour => `color=0x${Buffer.from(colour).toString('hex')}:s=320x180:r=2:d=${GREEN_FROM}`;

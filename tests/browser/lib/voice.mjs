@@ -1,4 +1,6 @@
 // A sound file for Chromium's fake microphone: hissing noise, and in every other second a voice above it.
+import { seededRandom } from './random.mjs';
+
 const RATE = 48_000;
 const SECONDS = 8;
 /** First three formants of vowels, hertz. */
@@ -27,6 +29,7 @@ export const speaks = time => Math.floor(time) % 2 === 1;
 /** Samples from -1 to 1. */
 export function voiceSamples() {
   const samples = new Float32Array(RATE * SECONDS);
+  const random = seededRandom(1);
   let phase = 0;
   let filters = [];
   for (let at = 0; at < samples.length; at += 1) {
@@ -38,7 +41,7 @@ export function voiceSamples() {
     const throat = phase < 0.6 ? phase / 0.6 - 0.5 : -0.5;
     const voice = filters.reduce((sum, filter, index) => sum + filter(throat) / (index + 1), 0);
     const loudness = speaks(time) ? Math.sin(Math.PI * ((time * 4) % 1)) : 0;
-    samples[at] = 0.35 * voice * loudness + 0.03 * (2 * Math.random() - 1);
+    samples[at] = 0.35 * voice * loudness + 0.03 * (2 * random() - 1);
   }
   return samples;
 }

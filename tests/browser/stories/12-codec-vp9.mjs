@@ -1,3 +1,0 @@
-import { codecStory } from '../lib/codec.mjs';
-
-export default codecStory('vp9', 'video/VP9');

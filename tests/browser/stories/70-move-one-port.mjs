@@ -1,3 +1,0 @@
-import { moveStory } from './70-move.mjs';
-
-export default moveStory(1);
