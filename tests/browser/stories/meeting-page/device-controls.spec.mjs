@@ -27,7 +27,12 @@ const question = page => page.getByRole('dialog', { name: 'Leave the meeting?' }
 
 async function goBack(page, layers) {
   await until(`the history has ${layers} layers`, () => page.evaluate(least => history.state?.depth > least, layers));
-  await page.evaluate(() => history.back());
+  // Chromium merges a Back with one that is still pending.
+  await page.evaluate(() => {
+    const arrived = new Promise(resolve => addEventListener('popstate', () => resolve(), { once: true }));
+    history.back();
+    return arrived;
+  });
 }
 
 async function backClosesThenAsks(stage, ada) {
@@ -36,6 +41,8 @@ async function backClosesThenAsks(stage, ada) {
   await goBack(ada, 2);
   await ada.getByRole('menu').waitFor({ state: 'detached' });
   await clickControl(ada, 'settings');
+  // On a phone, the history has the layer of the menu "More" before the dialog is open.
+  await ada.getByRole('dialog').waitFor();
   await goBack(ada, 2);
   await ada.getByRole('dialog').waitFor({ state: 'detached' });
   assert.ok(await ada.locator('[data-panel=people]').isVisible(), 'one Back closes one thing');
