@@ -15,6 +15,7 @@ if (!isWorker && !sharesNetwork) {
 export default defineConfig({
   testDir: 'stories',
   outputDir: '../../target/e2e/browser',
+  globalSetup: './lib/global_setup.mjs',
   reporter: 'list',
   // Stories tagged `@timed` need the machine for themselves. Pass `--workers` for the others.
   workers: 1,
