@@ -24,7 +24,8 @@ export const FLAGS = [
   '--auto-accept-this-tab-capture',
   '--autoplay-policy=no-user-gesture-required',
   '--allow-loopback-in-peer-connection',
-  '--disable-features=WebRtcHideLocalIpsWithMdns',
+  // Each context has a window, which would load the popups of its address bar: almost 2 s of CPU time.
+  '--disable-features=WebRtcHideLocalIpsWithMdns,WebUIOmniboxPopup,WebUIOmniboxAimPopup',
 ];
 /** Further flags, with which Chromium emulates WebGL. */
 export const WEBGL = ['--enable-unsafe-swiftshader', '--use-angle=swiftshader'];

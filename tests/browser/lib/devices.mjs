@@ -70,6 +70,18 @@ export function smallCamera() {
   media.getUserMedia = ({ audio, video }) => capture({ audio, video: video && { width: 320, height: 180, frameRate: 10 } });
 }
 
+/** Runs in a page: the microphone has no audio processing, which takes about 5 % of a core. */
+function plainMicrophone() {
+  const media = navigator.mediaDevices;
+  if (!media) return;
+  const capture = media.getUserMedia.bind(media);
+  const plain = { echoCancellation: false, noiseSuppression: false, autoGainControl: false };
+  media.getUserMedia = ({ audio, video }) => capture({ audio: audio && plain, video });
+}
+
+/** A page's `init` for long stories, whose media otherwise leave little of two cores to the pages' scripts. */
+export const CHEAP_DEVICES = `(${smallCamera})(); (${plainMicrophone})()`;
+
 /** A browser whose speech recognition returns what the story says: `window.hear(text, isFinal)`. */
 export function speechRecognition() {
   let current;

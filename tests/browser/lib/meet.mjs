@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 
 /** Returns their pages once every tile shows moving video. Only the first participant has a microphone. */
-export async function meetByUrl(stage, names) {
+export async function meetByUrl(stage, names, { init } = {}) {
   const pages = [];
   for (const [index, who] of names.entries()) {
     const query = new URLSearchParams({ room: stage.room, name: who, autojoin: '1', mic: index === 0 ? '1' : '0' });
-    pages.push(await stage.visit(`/meet?${query}`, { viewport: { width: 1280, height: 720 }, colorScheme: 'light' }));
+    pages.push(await stage.visit(`/meet?${query}`, { viewport: { width: 1280, height: 720 }, colorScheme: 'light', init }));
   }
   for (const page of pages) {
     await page.waitForFunction(

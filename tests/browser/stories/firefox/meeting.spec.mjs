@@ -2,6 +2,7 @@
 // the room migrates.
 import assert from 'node:assert/strict';
 import { awaitMembers, getAdmin, migrateRoom, withCluster } from '../../lib/cluster.mjs';
+import { smallCamera } from '../../lib/devices.mjs';
 import { Firefox } from '../../lib/firefox.mjs';
 import { test } from '../../lib/fixtures.mjs';
 import { needFirefox } from '../../lib/needs.mjs';
@@ -93,7 +94,7 @@ test('two participants meet in Firefox, through a cut WebSocket and a migration'
       closing.unshift(() => proxies.forEach(proxy => proxy.close()));
       const open = async (name, index) => {
         const query = new URLSearchParams({ room: stage.room, name, autojoin: '1', mic: '1' });
-        const page = await firefox.page(`http://127.0.0.1:${proxies[index].port}/meet?${query}`, { scripts: [HELPERS] });
+        const page = await firefox.page(`http://127.0.0.1:${proxies[index].port}/meet?${query}`, { scripts: [HELPERS, `(${smallCamera})()`] });
         // Firefox gives a page no devices while another window has the focus.
         await page.until(`${name} has joined`, () => window.starling?.room?.state === 'connected');
         return page;

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { until } from '../../lib/check.mjs';
 import { awaitMembers, withCluster } from '../../lib/cluster.mjs';
+import { smallCamera } from '../../lib/devices.mjs';
 import { forEachMode, test } from '../../lib/fixtures.mjs';
 import { awaitConnected, clickButton, followLink, hostOf, inMeeting, inspect, killHost, logIn, SCREENS, WITH_LOGIN } from '../../lib/meeting.mjs';
 
@@ -31,7 +32,7 @@ forEachMode(Object.keys(SCREENS), mode => {
   test('the last host hands over, and people who wait without a host are told and can log in', { tag }, ({ stage }) =>
     withCluster(NAMES, WITH_LOGIN, async nodes => {
       await awaitMembers(nodes);
-      const open = async () => (await stage.open('about:blank', { viewport: SCREENS[stage.mode] })).page;
+      const open = async () => (await stage.open('about:blank', { viewport: SCREENS[stage.mode], init: smallCamera })).page;
       const [ada, bob, cem, dan] = [await open(), await open(), await open(), await open()];
       await ada.goto(`${nodes[0].url}/meet`);
       await logIn(ada);

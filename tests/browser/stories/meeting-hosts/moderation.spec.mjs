@@ -1,6 +1,7 @@
 // A host keeps order: the host's mark, deleted messages, locks, earlier versions, sounds, and the files before the end.
 import assert from 'node:assert/strict';
 import { until } from '../../lib/check.mjs';
+import { smallCamera } from '../../lib/devices.mjs';
 import { test } from '../../lib/fixtures.mjs';
 import { clickButton, countNotes, download, inMeeting, joinMeeting, openActivity, say } from '../../lib/meeting.mjs';
 import { drawAcross, shareOfColour } from '../../lib/pdf.mjs';
@@ -134,7 +135,7 @@ async function end(ada, bob) {
 test('a host deletes messages, restores the notes and the whiteboard, sets locks, and saves before the end', { tag: '@gate' }, async ({ stage }) => {
   const join = (identity, options) => joinMeeting(stage, stage.node, 'Ada', { identity, mic: '0', ...options });
   const ada = await join('teacher', { video: { roomAdmin: true, roomCreate: true }, init: countNotes });
-  const bob = await join('pupil');
+  const bob = await join('pupil', { init: smallCamera });
   await inMeeting(ada);
   await bob.click('[data-control=chat]');
   for (const step of [sounds, marksAndDeletion, versions, locks, end]) await step(ada, bob);

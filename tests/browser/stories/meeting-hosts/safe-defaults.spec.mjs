@@ -1,5 +1,6 @@
 // Choices that protect people and their work hold without anybody having to know about them.
 import assert from 'node:assert/strict';
+import { smallCamera } from '../../lib/devices.mjs';
 import { test } from '../../lib/fixtures.mjs';
 import { clickButton, inMeeting, joinMeeting, openActivity, withMeeting } from '../../lib/meeting.mjs';
 
@@ -10,7 +11,7 @@ test('devices that a waiting guest turns off stay off after a reload, and a reco
     await openActivity(ada, 'entry');
     await ada.selectOption('[data-control=entry-mode]', 'waiting');
 
-    const bob = await joinMeeting(stage, node, 'Bob', { cam: '1', mic: '1' });
+    const bob = await joinMeeting(stage, node, 'Bob', { cam: '1', mic: '1', init: smallCamera });
     const waits = () => bob.getByRole('heading', { name: 'The host will let you in soon' }).waitFor();
     await waits();
     for (const device of ['mic', 'camera']) {

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { until } from '../../lib/check.mjs';
 import { awaitMembers, moveRoom, withCluster } from '../../lib/cluster.mjs';
-import { smallCamera, speechRecognition } from '../../lib/devices.mjs';
+import { CHEAP_DEVICES, smallCamera, speechRecognition } from '../../lib/devices.mjs';
 import { Firefox } from '../../lib/firefox.mjs';
 import { forEachMode, test } from '../../lib/fixtures.mjs';
 import { hostOf, inMeeting, killHost, logIn, lookAt, newMeeting, openActivity, say, WITH_LOGIN } from '../../lib/meeting.mjs';
@@ -75,7 +75,7 @@ async function create(stage, ada, node, problems) {
 /** People without the right key, or with an unsuitable browser, never reach the room. */
 async function turnedAway(stage, link, problems) {
   const plain = link.origin + link.pathname;
-  const { page } = await stage.open(`${plain}?autojoin=1`);
+  const { page } = await stage.open(`${plain}?autojoin=1`, { init: CHEAP_DEVICES });
   const shows = problem => page.locator(`[data-key-problem=${problem}]`).waitFor();
   await shows('missing');
   problems.push(...(await lookAt(stage, page, 'encrypted-key-missing')));
@@ -207,7 +207,7 @@ async function breakout(ada, bob, room, works) {
 
 /** The guest, in the browser of the story's mode. */
 async function withGuest(stage, address, run) {
-  if (stage.mode === 'chromium') return run((await stage.open(address, { init: smallCamera })).page);
+  if (stage.mode === 'chromium') return run((await stage.open(address, { init: CHEAP_DEVICES })).page);
   needFirefox();
   return withSoundServer(async variables => {
     const firefox = await Firefox.open({}, { variables });
@@ -220,7 +220,7 @@ async function withGuest(stage, address, run) {
 }
 
 async function meet(stage, nodes, sent, problems) {
-  const { page: ada } = await stage.open('about:blank', { init: smallCamera });
+  const { page: ada } = await stage.open('about:blank', { init: CHEAP_DEVICES });
   await ada.addInitScript(speechRecognition);
   eavesdrop(ada, sent);
   const link = await create(stage, ada, nodes[0], problems);

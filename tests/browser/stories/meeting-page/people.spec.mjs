@@ -1,6 +1,7 @@
 // Two people of one name, a new name, a person's volume, the own picture, a request to unmute, and messages that the user has not seen.
 import assert from 'node:assert/strict';
 import { until } from '../../lib/check.mjs';
+import { smallCamera } from '../../lib/devices.mjs';
 import { forEachMode, test } from '../../lib/fixtures.mjs';
 import { actOn, clickButton, followLink, inMeeting, inspect, SCREENS, say } from '../../lib/meeting.mjs';
 import { hears } from '../../lib/received.mjs';
@@ -109,7 +110,7 @@ forEachMode(Object.keys(SCREENS), mode => {
 
   test('namesakes are told apart, and names, volumes, requests and unread messages reach the user', { tag }, async ({ stage }) => {
     const join = async name => {
-      const { page } = await stage.open('about:blank', { viewport: SCREENS[stage.mode] });
+      const { page } = await stage.open('about:blank', { viewport: SCREENS[stage.mode], init: smallCamera });
       await followLink(page, `${stage.node.url}/m/${stage.room}`, name);
       await inMeeting(page);
       return page;

@@ -2,12 +2,13 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { accessibilityProblems } from '../../lib/axe.mjs';
+import { CHEAP_DEVICES } from '../../lib/devices.mjs';
 import { test } from '../../lib/fixtures.mjs';
 import { meetByUrl } from '../../lib/meet.mjs';
 import { attachFile } from '../../lib/meeting.mjs';
 
 test('two participants meet on the meeting page', { tag: '@gate' }, async ({ stage }) => {
-  const pages = await meetByUrl(stage, ['Ada Lovelace', 'Bob Moran']);
+  const pages = await meetByUrl(stage, ['Ada Lovelace', 'Bob Moran'], { init: CHEAP_DEVICES });
   await stage.screenshot(pages[0], 'meet-two');
   const problems = [];
   const check = async (page, what) => problems.push(...(await accessibilityProblems(page)).map(fault => `${what}: ${fault}`));
