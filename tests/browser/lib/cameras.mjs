@@ -16,7 +16,7 @@ const FLAGS = ['--config-body', 'room: {subroom_size: 0}'];
  * until the viewer has all its pictures. That must hold at first, after a move, and after the new host was killed.
  */
 export function watchClass(room, { people, microphones }, watch) {
-  needBuilt(CHAOS, 'cargo build -p starling-chaos');
+  needBuilt(CHAOS, 'cargo');
   return withCluster(NAMES, FLAGS, async nodes => {
     await awaitMembers(nodes);
     const [entry] = nodes;

@@ -5,6 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { until } from './check.mjs';
 import { sendRtmp, sendWhip } from './encoders.mjs';
 import { Firefox } from './firefox.mjs';
+import { needProgram } from './needs.mjs';
 import { PageServer } from './page_server.mjs';
 import { Phone, PROFILES } from './phone.mjs';
 
@@ -108,6 +109,7 @@ export const CLIENTS = {
   },
 
   async Go(stage, { url }) {
+    needProgram('ffmpeg');
     const program = await stage.sdk('go', 'guest', { url, options: { listens: true, single: false } });
     for (const [name, source] of Object.entries({
       'tone.ogg': 'sine=r=48000,volume=4 -c:a libopus -page_duration 20000',

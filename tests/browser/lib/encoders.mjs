@@ -4,12 +4,16 @@ import { spawn } from 'node:child_process';
 import dgram from 'node:dgram';
 import { once } from 'node:events';
 import { Audio, PeerConnection, Video } from 'node-datachannel';
+import { needProgram } from './needs.mjs';
 
 const SOURCE = '-v error -re -f lavfi -i testsrc2=s=320x180:r=15 -f lavfi -i sine=f=440:r=48000,volume=4';
 const H264 = '-c:v libx264 -preset ultrafast -tune zerolatency -pix_fmt yuv420p';
 const RETRY_MS = 1_000;
 
-const ffmpeg = outputs => spawn('ffmpeg', `${SOURCE} ${outputs}`.split(' '), { stdio: 'ignore' });
+function ffmpeg(outputs) {
+  needProgram('ffmpeg');
+  return spawn('ffmpeg', `${SOURCE} ${outputs}`.split(' '), { stdio: 'ignore' });
+}
 
 /** Sends to the address that `url()` returns, and connects again whenever the connection ends. */
 export function sendRtmp(url, options = '-g 15') {

@@ -13,15 +13,15 @@ export function needProgram(program, debianPackage = program) {
 
 export const needFirefox = () => needProgram(process.env.FIREFOX ?? 'firefox-esr', 'firefox-esr');
 
-/** Returns the absolute path of a file that `command` builds, or skips the story. `file` is relative to the repository. */
-export function needBuilt(file, command) {
+/** Returns the absolute path of a file that `builder` builds, or skips the story. `file` is relative to the repository. */
+export function needBuilt(file, builder) {
   const absolute = path.resolve(ROOT, file);
-  test.skip(!existsSync(absolute), `needs ${file} (${command})`);
+  test.skip(!existsSync(absolute), `needs ${file}, which ${builder} builds`);
   return absolute;
 }
 
 /** Returns the path of a program of tests/go, or skips the story. */
-export const needGo = name => needBuilt(`target/go-${name}`, `go build -C tests/go -o ../../target/go-${name} ./${name}`);
+export const needGo = name => needBuilt(`target/go-${name}`, 'Go');
 
 /** Returns the value of an environment variable, or skips the story. */
 export function needVariable(name) {

@@ -8,7 +8,7 @@ import { needBuilt, needGo, ROOT } from './needs.mjs';
 
 /** Starts a module of tests/python as a program. */
 function spawnPython(module) {
-  const python = process.env.STARLING_E2E_PYTHON ?? needBuilt('tests/.venv/bin/python', 'tests/run creates it');
+  const python = process.env.STARLING_E2E_PYTHON ?? needBuilt('tests/.venv/bin/python', 'tests/run');
   return spawn(python, ['-m', module], { env: { ...process.env, PYTHONPATH: path.join(ROOT, 'tests/python') } });
 }
 

@@ -6,7 +6,7 @@ import { test } from '../../lib/fixtures.mjs';
 import { needBuilt } from '../../lib/needs.mjs';
 
 test('the states of both web pages are accessible', async () => {
-  needBuilt('admin-ui/dist-demo', 'npm run build:demo in admin-ui');
+  needBuilt('admin-ui/dist-demo', '`npm run build:demo` in admin-ui');
   const gallery = await Gallery.open();
   try {
     const look = LOOKS.find(({ name }) => name === 'phone dark');

@@ -174,7 +174,7 @@ async function meet(stage, nodes, balancer, browser) {
 }
 
 forEachMode(Object.keys(PREFERENCES), () => {
-  test('Firefox keeps its session over moves, a drain, a killed host and a frozen host', { tag: '@timed' }, async ({ stage }) => {
+  test('Firefox keeps its session over moves, a drain, a killed host and a frozen host', async ({ stage }) => {
     needFirefox();
     const closing = [];
     try {

@@ -94,7 +94,7 @@ forEachMode(['react', 'bundled'], mode => {
 
   test("applications control a meeting through Jitsi's frame", { tag }, async ({ stage }) => {
     const files =
-      mode === 'react' ? [needBuilt('target/jitsi-react.js', 'npm run build in tests/browser')] : needVariable('JITSI_SCRIPTS').split(':');
+      mode === 'react' ? [needBuilt('target/jitsi-react.js', '`npm run build` in tests/browser')] : needVariable('JITSI_SCRIPTS').split(':');
     const scripts = files.map(file => readFileSync(file, 'utf8'));
     const certificate = new Certificate();
     const tls = [`cert_file=${certificate.file}`, `key_file=${certificate.keyFile}`, 'port=0', 'redirect_port=0'].flatMap(setting => [

@@ -4,9 +4,9 @@ import { CONNECTION_MODES, forEachMode, test } from '../../lib/fixtures.mjs';
 
 forEachMode(CONNECTION_MODES, () => {
   test('two participants meet over IPv6 alone', async ({ stage }) => {
-    test.skip(!existsSync('/proc/net/if_inet6') || !readFileSync('/proc/net/if_inet6', 'utf8').trim(), 'this machine has no IPv6');
+    test.skip(!existsSync('/proc/net/if_inet6') || !readFileSync('/proc/net/if_inet6', 'utf8').trim(), 'needs IPv6');
     const http = stage.node.http(6);
-    test.skip(stage.node.external && !http, 'needs a node of its own');
+    test.skip(Boolean(stage.node.external) && !http, 'needs a node of its own');
     assert.ok(http, `the node listens on IPv6: ${JSON.stringify(stage.node.ports)}`);
     const url = `ws://${http}`;
     const policy = { only: 'udp6' };

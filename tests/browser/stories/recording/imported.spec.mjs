@@ -9,6 +9,7 @@ import { callApi, INTEGRATIONS } from '../../lib/applications.mjs';
 import { until } from '../../lib/check.mjs';
 import { test } from '../../lib/fixtures.mjs';
 import { lookAt, withMeeting } from '../../lib/meeting.mjs';
+import { needProgram } from '../../lib/needs.mjs';
 import { BINARY } from '../../lib/node.mjs';
 import { awaitPoster } from '../../lib/poster.mjs';
 
@@ -63,6 +64,8 @@ async function watch(stage, [node]) {
     assert.equal(await friend.locator('video').count(), 0);
   }
 }
+
+test.beforeEach(() => needProgram('ffmpeg'));
 
 test('an imported recording plays with its chat, only for the pupil who opened it', ({ stage }) =>
   withMeeting(stage, ['one'], [...INTEGRATIONS, ...SETTINGS], nodes => watch(stage, nodes)));

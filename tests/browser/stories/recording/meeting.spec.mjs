@@ -5,10 +5,13 @@ import { accessibilityProblems } from '../../lib/axe.mjs';
 import { sleep, until } from '../../lib/check.mjs';
 import { awaitMembers, withCluster } from '../../lib/cluster.mjs';
 import { test } from '../../lib/fixtures.mjs';
+import { needProgram } from '../../lib/needs.mjs';
 import { awaitPoster } from '../../lib/poster.mjs';
 
 const RECORDED_MS = 3_000; // composing needs several times as long on a busy machine
 const COMPOSED_MS = 200_000;
+
+test.beforeEach(() => needProgram('ffmpeg'));
 
 test('participants watch the recording of their meeting', async ({ stage }) => {
   await withCluster(['one', 'two'], [], async nodes => {

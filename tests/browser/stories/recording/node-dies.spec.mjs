@@ -3,9 +3,12 @@
 import { sleep, until } from '../../lib/check.mjs';
 import { awaitMembers, getAdmin, withCluster } from '../../lib/cluster.mjs';
 import { test } from '../../lib/fixtures.mjs';
+import { needProgram } from '../../lib/needs.mjs';
 
 const RECORDED_MS = 3_000;
 const COMPOSED_MS = 150_000; // the other node waits for 30 seconds before it continues
+
+test.beforeEach(() => needProgram('ffmpeg'));
 
 test('a recording is watched after its node has died', async ({ stage }) => {
   await withCluster(['one', 'two'], [], async nodes => {

@@ -9,7 +9,7 @@ import { sleep, until } from '../../lib/check.mjs';
 import { egress } from '../../lib/egress.mjs';
 import { Firefox } from '../../lib/firefox.mjs';
 import { test } from '../../lib/fixtures.mjs';
-import { needFirefox } from '../../lib/needs.mjs';
+import { needFirefox, needProgram } from '../../lib/needs.mjs';
 import { BINARY } from '../../lib/node.mjs';
 import { PageServer } from '../../lib/page_server.mjs';
 
@@ -106,6 +106,8 @@ function composeReleased(folder) {
 }
 
 test.use({ mode: 'v1' });
+
+test.beforeEach(() => needProgram('ffmpeg'));
 
 test('slides and released recordings play and seek in Chromium and Firefox', { tag: '@timed' }, async ({ stage }) => {
   needFirefox();

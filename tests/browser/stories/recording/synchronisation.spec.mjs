@@ -10,6 +10,7 @@ import { promisify } from 'node:util';
 import { sleep, until } from '../../lib/check.mjs';
 import { egress } from '../../lib/egress.mjs';
 import { test } from '../../lib/fixtures.mjs';
+import { needProgram } from '../../lib/needs.mjs';
 
 // For each participant: the delay after each full second, the color of the flash, the pitch of the beep.
 const PARTICIPANTS = {
@@ -136,6 +137,8 @@ const playAndSeek = async source => {
 };
 
 test.use({ mode: 'v1' });
+
+test.beforeEach(() => needProgram('ffmpeg'));
 
 test('a recording keeps audio and video in sync', { tag: '@timed' }, async ({ stage }) => {
   const { node } = stage;

@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process';
 import { until } from '../../lib/check.mjs';
 import { test } from '../../lib/fixtures.mjs';
 import { confirmed, inMeeting, joinMeeting, lookAt, openActivity } from '../../lib/meeting.mjs';
+import { needProgram } from '../../lib/needs.mjs';
 
 const SENDER =
   '-v error -re -f lavfi -i testsrc2=s=320x180:r=15 -t 60 -c:v libx264 -preset ultrafast -tune zerolatency -pix_fmt yuv420p -g 15 -f flv';
@@ -55,6 +56,8 @@ async function watchPage(stage, page) {
   await confirmed(page, 'stop-stream');
   return problems;
 }
+
+test.beforeEach(() => needProgram('ffmpeg'));
 
 test('a host gets the key for OBS and the link to a watch page', async ({ stage }) => {
   const page = await joinMeeting(stage, stage.node, 'Ada', { video: { roomAdmin: true, roomRecord: true, onlyRoom: true }, mic: '0' });

@@ -6,6 +6,7 @@ import { until } from '../../lib/check.mjs';
 import { awaitMembers, getAdmin, moveRoom, withCluster } from '../../lib/cluster.mjs';
 import { test } from '../../lib/fixtures.mjs';
 import { awaitConnected, confirmed, inMeeting, joinMeeting, killHost, lookAt, openActivity } from '../../lib/meeting.mjs';
+import { needProgram } from '../../lib/needs.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
 
 const NAMES = ['one', 'two', 'three'];
@@ -112,6 +113,8 @@ async function tell(stage, nodes, server, receive) {
   assert.ok(!JSON.stringify(await getAdmin(nodes[0], 'events')).includes('HIDDEN'));
   assert.deepEqual(problems, []);
 }
+
+test.beforeEach(() => needProgram('ffmpeg'));
 
 test('a host goes live, and everybody sees it', async ({ stage }) => {
   const server = `rtmp://127.0.0.1:${reservePorts()}/live`;

@@ -4,6 +4,7 @@ import { sleep, until } from '../../lib/check.mjs';
 import { awaitMembers, getAdmin, withCluster } from '../../lib/cluster.mjs';
 import { test } from '../../lib/fixtures.mjs';
 import { lookAt } from '../../lib/meeting.mjs';
+import { needProgram } from '../../lib/needs.mjs';
 import { accessToken } from '../../lib/token.mjs';
 
 const NAMES = ['room', 'x', 'y'];
@@ -51,6 +52,8 @@ async function post(node, path, body) {
 }
 
 const shows = (page, state) => page.locator(`[data-stream=${state}]`).waitFor();
+
+test.beforeEach(() => needProgram('ffmpeg'));
 
 test('HLS plays through every node, under 4 s behind the room', { tag: '@timed' }, async ({ stage }) => {
   const flags = name => ['--capacity', '16000m,1000Mbps', '--roles', name === 'room' ? 'room' : 'transcode'];

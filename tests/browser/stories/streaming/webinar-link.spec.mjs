@@ -4,6 +4,9 @@ import { until } from '../../lib/check.mjs';
 import { awaitMembers, withCluster } from '../../lib/cluster.mjs';
 import { test } from '../../lib/fixtures.mjs';
 import { clickButton, confirmed, followLink, inMeeting, logIn, newMeeting, openActivity, WITH_LOGIN } from '../../lib/meeting.mjs';
+import { needProgram } from '../../lib/needs.mjs';
+
+test.beforeEach(() => needProgram('ffmpeg'));
 
 test('the watch link of a webinar exists beforehand and stays the same', ({ stage }) =>
   withCluster(['one', 'two', 'three'], WITH_LOGIN, async nodes => {
