@@ -1,6 +1,6 @@
 """Builds everything that a run needs. No compiler runs after that."""
 
-from .shell import ROOT, must
+from .shell import ROOT, TESTS, must
 
 CARGO_TEST = ("cargo", "test", "--workspace")
 
@@ -8,6 +8,11 @@ CARGO_TEST = ("cargo", "test", "--workspace")
 def build_pages() -> None:
     """The binary embeds them, so they come before cargo."""
     must(["make", "--no-print-directory", "ui"])
+
+
+def build_story_pages() -> None:
+    """The applications that browser stories embed Starling in."""
+    must(["npm", "run", "build", "--silent"], TESTS / "browser")
 
 
 def build_demo_pages() -> None:

@@ -50,6 +50,7 @@ GATE = Requirements(
         "libreoffice-writer",
         "nftables",
         "nginx",
+        "openssl",
         "poppler-utils",
         "prometheus",
         "pulseaudio",
@@ -130,6 +131,7 @@ RELEASE = {
     "wordpress": Requirements(
         debian=(
             "mariadb-server-core",
+            "php-cli",
             "php-xml",
             "wordpress",
             "wordpress-theme-twentytwentyone",

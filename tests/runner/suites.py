@@ -12,9 +12,9 @@ from .shell import OUTPUT, ROOT, TESTS, VENV
 
 ISOLATE = TESTS / "isolate"
 CORES = len(os.sched_getaffinity(0))
-# More workers than these only make each story slower, because debug nodes and browsers fill the cores.
+# More workers only make each story slower: debug nodes fill the cores, and one browser story takes nearly two.
 PYTHON_WORKERS = min(CORES + CORES // 2, 16)
-BROWSER_WORKERS = min(CORES, 8)
+BROWSER_WORKERS = min(max(CORES // 2, 1), 8)
 # Suites of pytest besides `python`, by their marks
 MARKED = ("conformance", "failover", "chaos", "simulation")
 STORIES = ("python", "browser", *MARKED)

@@ -1,6 +1,8 @@
-// ffmpeg sends over RTMP, with and without B-frames, and over WHIP if FFMPEG_8 names a version that has it. Chromium and Firefox watch with
+// ffmpeg sends over RTMP, with and without B-frames, and over WHIP, which needs version 8. Chromium and Firefox watch with
 // livekit-client and over WHEP, and Chromium publishes simulcast over WHIP.
 import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import path from 'node:path';
 import { Firefox } from '../../lib/firefox.mjs';
 import { test } from '../../lib/fixtures.mjs';
 import { needFirefox, needProgram } from '../../lib/needs.mjs';
@@ -10,10 +12,11 @@ import { PageServer } from '../../lib/page_server.mjs';
 const FILES = { '/subscriber': ['page/subscriber.html', 'text/html'], '/subscriber.js': ['page/subscriber.js', 'text/javascript'] };
 const SOURCE =
   '-v error -re -f lavfi -i testsrc2=s=640x360:r=15 -f lavfi -i sine=f=440,volume=4 -c:v libx264 -preset veryfast -pix_fmt yuv420p -g 15';
+const FFMPEG_8 = process.env.FFMPEG_8 ?? path.resolve(import.meta.dirname, '../../../../target/tools/ffmpeg-8/bin/ffmpeg');
 const SENDERS = {
   plain: ['RTMP_INPUT', '-tune zerolatency -c:a aac -f flv'],
   'b-frames': ['RTMP_INPUT', '-bf 2 -c:a aac -f flv'],
-  ...(process.env.FFMPEG_8 && { whip: ['WHIP_INPUT', '-tune zerolatency -profile:v baseline -c:a libopus -ar 48000 -ac 2 -f whip'] }),
+  whip: ['WHIP_INPUT', '-tune zerolatency -profile:v baseline -c:a libopus -ar 48000 -ac 2 -f whip'],
 };
 
 /** Runs in a page: offers to receive, or with `publishes` to send the camera in three layers. */
@@ -48,6 +51,7 @@ async function negotiate({ url, token, publishes }) {
 test('streams enter a room over RTMP and WHIP, and leave it over WHEP', async ({ stage }) => {
   needFirefox();
   needProgram('ffmpeg');
+  test.skip(!existsSync(FFMPEG_8), 'needs ffmpeg from conda-forge');
   const closing = [];
   try {
     const node = await Node.start([...FOR_FIREFOX, '--capacity', '16000m,1000Mbps']);
@@ -65,7 +69,7 @@ test('streams enter a room over RTMP and WHIP, and leave it over WHEP', async ({
       const { url, stream_key } = await (
         await fetch(new URL('/twirp/livekit.Ingress/CreateIngress', node.url), { method: 'POST', headers, body })
       ).json();
-      const ffmpeg = spawn(identity === 'whip' ? process.env.FFMPEG_8 : 'ffmpeg', `${SOURCE} ${options} ${url}/${stream_key}`.split(' '), {
+      const ffmpeg = spawn(identity === 'whip' ? FFMPEG_8 : 'ffmpeg', `${SOURCE} ${options} ${url}/${stream_key}`.split(' '), {
         stdio: 'ignore',
       });
       closing.unshift(() => ffmpeg.kill('SIGKILL'));
