@@ -94,13 +94,20 @@ async def test_channels_outlast_a_websocket_that_ends_in_the_middle_of_a_move(si
             path = await stack.enter_async_context(proxy(entry, "/rtc"))
             ada = await stack.enter_async_context(joined(f"ws://{entry.address}", token(ROOM, "ada"), single))
             others = [await stack.enter_async_context(joined(f"ws://{path.address}", token(ROOM, f"p{number}"), single)) for number in range(14)]
+            sids = [other.room.local_participant.sid for other in others]
+
+            def all_have(text):
+                # A client that joins again is owed no earlier message.
+                assert [other.room.local_participant.sid for other in others] == sids, "a resume has failed"
+                return all(text in texts(other, "ada") for other in others)
+
             for text in map(str, range(8)):
                 await asyncio.sleep(2 * RESUME_SETTLE_S)
                 while path.connections:
                     asyncio.get_running_loop().call_later(chance.uniform(0.003, 0.03), path.connections.pop().close)
                 await move(entry, chance.choice)
                 await ada.send_data(text)
-                await until(f"all have message {text}", lambda text=text: all(text in texts(other, "ada") for other in others), 30)
+                await until(f"all have message {text}", lambda text=text: all_have(text), 30)
 
 
 @pytest.mark.gate("dual")
