@@ -40,7 +40,11 @@ impl RunningRoom {
                     let certificate = certificate.get_or_insert_with(|| self.context.media.new_certificate());
                     self.start_session(*start, Arc::clone(certificate)).await;
                 }
-                RoomEffect::Closed { is_elsewhere, report } => self.close(is_elsewhere, report).await,
+                RoomEffect::Closed { is_elsewhere: false, .. } => {
+                    let room = self.key();
+                    self.context.webhooks.end_room(room).await;
+                    self.perform(effect);
+                }
                 effect => self.perform(effect),
             }
         }
@@ -55,7 +59,7 @@ impl RunningRoom {
         let context = &self.context;
         let room = self.key();
         match effect {
-            RoomEffect::StartSession(_) | RoomEffect::Closed { .. } => {}
+            RoomEffect::StartSession(_) => {}
             RoomEffect::ResumeSession { sid, websocket, resume } => self.resume_session(&sid, websocket, resume),
             RoomEffect::To { sid, message } => self.send_to(&sid, ParticipantMessage::Room(message)),
             RoomEffect::Recorded { sid, number, .. } => {
@@ -126,6 +130,7 @@ impl RunningRoom {
             }
             RoomEffect::Recovered(report) => self.record_recovery(report),
             RoomEffect::EndTokens(tokens) => self.end_tokens(tokens),
+            RoomEffect::Closed { is_elsewhere, report } => self.close(is_elsewhere, report),
             RoomEffect::AnswerAfterDrop { standby, answers } => self.answer_after_drop(standby, answers),
             RoomEffect::Stop => self.myself.stop(None),
         }
@@ -205,13 +210,9 @@ impl RunningRoom {
     }
 
     /// The actor ends after the messages that have arrived so far.
-    async fn close(&mut self, is_elsewhere: bool, report: Option<Report>) {
+    fn close(&self, is_elsewhere: bool, report: Option<Report>) {
         let context = &self.context;
         let room = self.key();
-        if !is_elsewhere {
-            context.webhooks.end_room(room).await;
-        }
-
         context.rooms.remove(&room);
         if let Some(report) = report {
             context.objects.write_report(report);
