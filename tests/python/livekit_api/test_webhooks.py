@@ -95,6 +95,8 @@ async def test_webhooks_survive_their_host_while_the_receiver_is_down(room_name,
         webhooks.is_down = True
         async with participants(entry, room_name, True, "ada") as (ada,):
             await ada.publish_audio()
+            # A track counts as published from its first packet, which a busy client sends seconds later.
+            await until("the host has the track", lambda: tracks_of(entry, room_name, "ada"))
             await until("events are refused", lambda: webhooks.refused > 1)
             host = rooms(entry)[room_name]["host"]
             if host == "one":
@@ -148,6 +150,13 @@ def test_deleted_rooms_report_their_end_although_their_host_dies():
 def room_service(node, method: str, **body) -> None:
     status, answer = post(node, f"/twirp/livekit.RoomService/{method}", server_token(roomCreate=True), body)
     assert status == 200, answer
+
+
+def tracks_of(node, room_name: str, identity: str) -> list:
+    access = server_token(roomAdmin=True, room=room_name)
+    status, answer = post(node, "/twirp/livekit.RoomService/GetParticipant", access, {"room": room_name, "identity": identity})
+    assert status == 200, answer
+    return json.loads(answer)["tracks"]
 
 
 def move(node, room_name: str, to: str) -> None:
