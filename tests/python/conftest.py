@@ -1,5 +1,6 @@
 """The options of a run, and the fixtures of all subjects."""
 
+import os
 import random
 import shlex
 import sys
@@ -16,7 +17,10 @@ def pytest_addoption(parser):
 
 
 def pytest_xdist_setupnodes(specs):
-    """Gives each worker a network of its own."""
+    """Gives each worker a network of its own, unless it has to reach a running server."""
+    if "STARLING_E2E_URL" in os.environ:
+        return
+
     for spec in specs:
         spec.python = shlex.join([str(ROOT / "tests/isolate"), sys.executable])
 
