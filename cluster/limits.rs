@@ -80,10 +80,11 @@ pub const ACK_BYTES: usize = PART_BYTES / 2;
 pub const PARTS_IN_FLIGHT: usize = 4;
 /// A node whose window stays full for this long gets its link closed: its process is frozen or overloaded.
 pub const WINDOW_STALL_TIMEOUT: Duration = Duration::from_secs(10);
-/// Unanswered calls to one node, and unanswered calls from one node; further calls are refused.
-pub const CALLS_MAX: usize = 1_024;
+/// Unanswered calls to one node, and unanswered calls from one node; further calls are refused. It is far above the budget of any
+/// one service, so that the slow calls of that service leave space for all others.
+pub const CALLS_MAX: usize = 16_384;
 /// Longest timeout of a call; longer ones are reduced to it.
-pub const CALL_TIMEOUT_MAX: Duration = Duration::from_secs(60);
+pub const CALL_TIMEOUT_MAX: Duration = Duration::from_secs(120);
 
 const _: () = assert!(HANDSHAKES_PER_IP_MAX < HANDSHAKES_MAX);
 const _: () = assert!(PARTS_IN_FLIGHT * PART_BYTES < WINDOW_BYTES / 2 && ACK_BYTES < PARTS_IN_FLIGHT * PART_BYTES);

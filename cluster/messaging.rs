@@ -36,32 +36,54 @@ pub enum CastError {
     },
 }
 
-/// Reasons why a call has no answer. In every case but `Cast`, the other node may have carried out the call.
+/// Reasons why a call has no answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
-    /// The call was not sent.
-    #[error(transparent)]
-    Cast(#[from] CastError),
-    /// No answer arrived in time.
-    #[error("{to} did not answer within {timeout:?}")]
-    Timeout {
+    /// The link or the called service has no capacity. The call was not carried out, and may be repeated.
+    #[error("{0} is busy")]
+    Busy(MemberId),
+    /// The node does not have this request, or its answer cannot be decoded. This is how a caller learns of another version.
+    #[error("{to} does not support the request: {why}")]
+    Unsupported {
         /// The called node.
         to: MemberId,
-        /// The timeout.
-        timeout: Duration,
-    },
-    /// The link ended before the answer arrived.
-    #[error("link to {0} ended before the answer")]
-    LinkLost(MemberId),
-    /// The message or its answer cannot be decoded, because the nodes run different versions of the software; or the
-    /// answer is larger than [`crate::limits::BODY_BYTES_MAX`].
-    #[error("{to} cannot decode the message: {why}")]
-    Unreadable {
-        /// The called node.
-        to: MemberId,
-        /// The decoding error.
+        /// The node's reason, for logs.
         why: String,
     },
+    /// There is no link to the node, or it ended before the answer.
+    #[error("no link to {to}")]
+    Unreachable {
+        /// The called node.
+        to: MemberId,
+        /// The call has left this node, so it may have been carried out.
+        was_sent: bool,
+    },
+    /// No answer arrived in time. The call may have been carried out.
+    #[error("{to} did not answer within {timeout:?}")]
+    TimedOut {
+        /// The called node.
+        to: MemberId,
+        /// The time limit.
+        timeout: Duration,
+    },
+    /// The request or its answer is larger than [`crate::limits::BODY_BYTES_MAX`].
+    #[error("message of {bytes} bytes exceeds the limit of {limit}")]
+    TooLarge {
+        /// Size found, bytes.
+        bytes: usize,
+        /// Largest allowed size, bytes.
+        limit: usize,
+    },
+}
+
+impl From<CastError> for CallError {
+    fn from(error: CastError) -> Self {
+        match error {
+            CastError::NoLink(to) => Self::Unreachable { to, was_sent: false },
+            CastError::Congested(to) => Self::Busy(to),
+            CastError::TooLarge { bytes, limit } => Self::TooLarge { bytes, limit },
+        }
+    }
 }
 
 /// Boxed future, as trait objects need it.
@@ -106,14 +128,27 @@ pub struct IncomingMessage {
     /// The body.
     pub body: Bytes,
     /// Channel for the answer, if the sender waits for one.
-    pub reply: Option<oneshot::Sender<Result<Bytes, Unreadable>>>,
+    pub reply: Option<oneshot::Sender<Result<Bytes, CallRejection>>>,
 }
 
-/// Sent in place of an answer by a node that cannot decode a message body.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Unreadable {
-    /// The decoding error.
-    pub why: String,
+/// Sent in place of an answer by a node that does not carry out a call.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CallRejection {
+    /// The service has no capacity at present.
+    Busy,
+    /// The node cannot serve this request, for this reason.
+    Unsupported(String),
+}
+
+impl CallRejection {
+    /// The caller's error, if the node `by` has sent this.
+    #[must_use]
+    pub fn into_error(self, by: &MemberId) -> CallError {
+        match self {
+            Self::Busy => CallError::Busy(by.clone()),
+            Self::Unsupported(why) => CallError::Unsupported { to: by.clone(), why },
+        }
+    }
 }
 
 /// Receiver of messages from other nodes. Its functions must not block, because they run on the link's task.

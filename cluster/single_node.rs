@@ -89,6 +89,6 @@ impl ClusterHandle for SingleNode {
         _body: Bytes,
         _timeout: Duration,
     ) -> BoxFuture<'a, Result<Bytes, CallError>> {
-        Box::pin(std::future::ready(Err(CallError::Cast(CastError::NoLink(to.clone())))))
+        Box::pin(std::future::ready(Err(CastError::NoLink(to.clone()).into())))
     }
 }

@@ -3,12 +3,9 @@
 //!
 //! Start at [`Node`], which the binary and the tests run.
 
-pub mod audit;
 pub mod backup;
 mod cluster;
 pub mod config;
-mod ended_logins;
-mod erasure;
 pub mod fd_store;
 mod health;
 pub mod http;

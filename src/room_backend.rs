@@ -4,8 +4,7 @@ use starling_agents::Agents;
 use starling_egress::{EgressError, EgressFilter, HlsFile, HlsRequest, RecordingWork};
 use starling_media::worker::Relocation;
 use starling_node::{
-    MovedRoom, NodeAnswer, NodeCall, OperatorError, ParticipantQuality, RoomAnswer, RoomCall, Rooms, Transfer,
-    TransferError, Unavailable,
+    MovedRoom, OperatorError, ParticipantQuality, RoomAnswer, RoomCall, Rooms, Transfer, TransferError, Unavailable,
 };
 use starling_objects::{ChatFile, FileBody, FileError, NewFile, Report};
 use starling_placement::BalanceReport;
@@ -123,9 +122,6 @@ room_backend! {
         fn complete_rooms() -> Result<RoomsSnapshot, Unavailable> = rooms.complete_rooms().await;
         /// Makes the actor of a room panic, if test switches are on.
         fn crash_room(room: &'a RoomName) -> () = rooms.crash_room(room).await;
-        /// Sends a request of an operator to any node of the cluster.
-        fn call_node(node: &'a str, call: NodeCall) -> Result<NodeAnswer, OperatorError> =
-            rooms.call_node(node, call).await;
         /// Moves a room to the given node, or to the best one.
         fn move_room(room: &'a RoomName, to: Option<&'a str>) -> Result<MovedRoom, OperatorError> =
             rooms.move_room(room, to).await;

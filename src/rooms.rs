@@ -139,7 +139,7 @@ pub fn rooms_config(
     let bucket = Some(config.storage.clone()).filter(|url| !url.is_empty());
     let storage = StorageConfig { bucket, data_dir, directory, ..StorageConfig::default() };
 
-    Ok(NodeConfig { rooms, egress, storage, objects: objects_config(config), issuer: None })
+    Ok(NodeConfig { rooms, egress, storage, objects: objects_config(config) })
 }
 
 fn egress_config(config: &Config, directory: Option<&Path>) -> EgressConfig {

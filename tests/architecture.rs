@@ -45,7 +45,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it. All may use the first.
-const CRATES: [(&str, &str); 47] = [
+const CRATES: [(&str, &str); 50] = [
     ("protocol/backoff", ""),
     ("protocol/address", ""),
     ("protocol/slides", ""),
@@ -77,6 +77,8 @@ const CRATES: [(&str, &str); 47] = [
     ("actors/support/tables", "cluster runtime storage"),
     ("actors/services/objects", "actor-types cluster office placement protocol runtime storage tables"),
     ("actors/services/stored-meetings", "access cluster meeting protocol runtime storage tables"),
+    ("actors/services/audit", "access cluster meeting protocol runtime storage tables"),
+    ("actors/services/logins", "access cluster protocol runtime storage tables"),
     ("actors/services/openid", "access http-client protocol"),
     ("actors/services/revocation", "cluster protocol runtime storage tables"),
     ("actors/services/webhooks", "cluster http-client jobs media-types protocol room-logic runtime storage tables"),
@@ -93,14 +95,14 @@ const CRATES: [(&str, &str); 47] = [
     ("actors/agents", "cluster media protocol room-logic rooms runtime"),
     (
         "actors/node",
-        "agents backhaul certificates cluster egress media meeting objects placement protocol revocation room-logic rooms runtime storage",
+        "agents backhaul cluster egress media meeting objects placement protocol revocation room-logic rooms runtime storage",
     ),
     ("media/client", "media protocol"),
     ("media/crowd", "client media protocol"),
     ("media/load", "crowd http-client protocol"),
     (
         "actors/gateways/integrations",
-        "cluster egress jobs meeting node objects protocol recording room-logic runtime slides storage tables webhooks",
+        "audit cluster egress jobs meeting node objects protocol recording room-logic runtime slides storage tables webhooks",
     ),
     (
         "actors/gateways/ingress",
@@ -109,6 +111,10 @@ const CRATES: [(&str, &str); 47] = [
     (
         "actors/gateways/telephone",
         "certificates client cluster http-client jobs node protocol room-logic runtime sip tables voice",
+    ),
+    (
+        "actors/erasure",
+        "audit cluster ingress integrations meeting node objects protocol room-logic runtime storage stored-meetings tables telephone webhooks",
     ),
     (".", ANY),
 ];
@@ -142,7 +148,7 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 75] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 78] = [
     ("protocol", &["starling_"]),
     ("protocol/address", EFFECTS),
     ("protocol/backoff", EFFECTS),
@@ -158,6 +164,9 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 75] = [
     ("actors/logic/scaling", EFFECTS),
     ("actors/support/tables", &["axum", "starling_rooms::"]),
     ("actors/services/objects", &["axum", "starling_rooms::"]),
+    ("actors/services/audit", &["axum", "starling_rooms::"]),
+    ("actors/services/logins", &["axum", "starling_rooms::"]),
+    ("actors/erasure", &["axum"]),
     ("actors/services/openid", &["axum", "starling_rooms::"]),
     ("actors/services/revocation", &["axum", "starling_rooms::"]),
     ("actors/services/stored-meetings", &["axum", "starling_rooms::"]),

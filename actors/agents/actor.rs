@@ -4,13 +4,13 @@ use crate::api::Agents;
 use crate::message::AgentMessage;
 use crate::state::{AgentEffect, AgentsState};
 use crate::token::agent_claims;
-use crate::wire::AgentCall;
+use crate::wire::Notice;
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
+use starling_protocol::livekit::JobType;
 use starling_protocol::livekit::server_message::Message as ToWorker;
 use starling_protocol::livekit::worker_message::Message as FromWorker;
-use starling_protocol::livekit::{JobStatus, JobType};
 use starling_room_logic::{AgentCommand, AgentEvent, AgentKind, RoomInput};
 use starling_rooms::{NodeContext, RoomMessage};
 use starling_runtime::alarm::Alarm;
@@ -141,9 +141,6 @@ impl AgentService {
         let state = job.state.get_or_insert_default();
         state.participant_identity.clone_from(&response.participant_identity);
 
-        // Older hosts offer a job as pending.
-        state.status = JobStatus::JsRunning as i32;
-        state.worker_id = worker_id.into();
         metrics::counter!("starling_agents_jobs_assigned_total").increment(1);
         self.state.send(worker_id, ToWorker::Assignment(lk::JobAssignment { job: Some(job), url: None, token }));
         true
@@ -153,11 +150,11 @@ impl AgentService {
         while let Some(effect) = self.state.poll_effect() {
             match effect {
                 AgentEffect::Send { worker_id, message } => self.send(&worker_id, message),
-                AgentEffect::CallOthers(call) => {
+                AgentEffect::NotifyOthers(notice) => {
                     let others = other_nodes(&*self.context.cluster);
-                    others.into_iter().for_each(|node| self.call(myself, node, call.clone()));
+                    others.into_iter().for_each(|node| self.notify(myself, node, notice.clone()));
                 }
-                AgentEffect::Call { to, call } => self.call(myself, to, call),
+                AgentEffect::Notify { to, notice } => self.notify(myself, to, notice),
                 AgentEffect::Search { room, job, nodes } => match self.context.rooms.get(&room) {
                     Some(room) => drop(tokio::spawn(self.agents(myself).search(room.actor.clone(), job, nodes))),
                     None => {
@@ -196,9 +193,9 @@ impl AgentService {
         }
     }
 
-    fn call(&self, myself: &ActorRef<AgentMessage>, node: MemberId, call: AgentCall) {
+    fn notify(&self, myself: &ActorRef<AgentMessage>, node: MemberId, notice: Notice) {
         let agents = self.agents(myself);
-        tokio::spawn(async move { agents.call(&node, call).await });
+        tokio::spawn(async move { agents.notify(&node, notice).await });
     }
 
     fn agents(&self, myself: &ActorRef<AgentMessage>) -> Agents {

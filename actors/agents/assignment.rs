@@ -4,7 +4,8 @@
 use crate::api::Agents;
 use crate::message::AgentMessage;
 use crate::state::JOB_LOAD;
-use crate::wire::{AgentAnswer, AgentCall, WorkerOffer};
+use crate::wire::{AskWorker, Assign, ListOffers, Terminate, WorkerOffer};
+use futures_util::FutureExt;
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
@@ -15,6 +16,7 @@ use starling_runtime::blob::Blob;
 use starling_runtime::calls::ask;
 use starling_runtime::clock;
 use starling_runtime::node_calls::{call_all, other_nodes};
+use starling_runtime::service::Confirmation;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Result of [`Agents::ask_worker`].
@@ -78,12 +80,9 @@ impl Agents {
     async fn offers(&self, job: &lk::Job, nodes: &[MemberId]) -> Vec<(MemberId, String)> {
         let kind = AgentKind::of(job);
         let mut offers: Vec<(MemberId, WorkerOffer)> = Vec::new();
-        for (node, answer) in
-            call_all(nodes, |node| self.try_call(node, AgentCall::Offers { kind: kind.clone() })).await.answered
-        {
-            if let AgentAnswer::Offers(own) = answer {
-                offers.extend(own.into_iter().map(|offer| (node.clone(), offer)));
-            }
+        let answers = call_all(nodes, |node| self.call(node, ListOffers { kind: kind.clone() }).map(Result::ok)).await;
+        for (node, own) in answers.answered {
+            offers.extend(own.into_iter().map(|offer| (node.clone(), offer)));
         }
 
         offers.sort_by(|(_, one), (_, other)| rank(one, &job.id).total_cmp(&rank(other, &job.id)));
@@ -91,9 +90,9 @@ impl Agents {
     }
 
     async fn ask_worker(&self, node: &MemberId, worker_id: &str, job: &lk::Job) -> Answer {
-        let call = AgentCall::Ask { worker_id: worker_id.into(), job: Blob::of(job) };
-        let response = match self.call(node, call).await {
-            AgentAnswer::Response(response) => response.read::<lk::AvailabilityResponse>().ok(),
+        let request = AskWorker { worker_id: worker_id.into(), job: Blob::of(job) };
+        let response = match self.call(node, request).await {
+            Ok(Some(response)) => response.read::<lk::AvailabilityResponse>().ok(),
             _ => None,
         };
         match response {
@@ -117,7 +116,7 @@ impl Agents {
     ) -> bool {
         let job = Blob::of(job);
         let response = Blob::of(response);
-        self.call(node, AgentCall::Assign { worker_id: worker_id.into(), job, response }).await == AgentAnswer::Done
+        self.call(node, Assign { worker_id: worker_id.into(), job, response }).await == Ok(Confirmation::Yes)
     }
 
     /// Has a worker that is not connected to this node end a job. If no node has it, it may have reconnected under another
@@ -126,9 +125,9 @@ impl Agents {
         let mut nodes = other_nodes(&*self.context.cluster);
         nodes.push(self.context.me.clone());
         for any_of in [None, Some(kind)] {
-            let call = AgentCall::Terminate { worker_id: worker_id.clone(), job_id: job_id.clone(), any_of };
-            let answers = call_all(&nodes, |node| self.try_call(node, call.clone())).await;
-            if answers.answered.iter().any(|(_, answer)| *answer == AgentAnswer::Done) {
+            let request = Terminate { worker_id: worker_id.clone(), job_id: job_id.clone(), any_of };
+            let answers = call_all(&nodes, |node| self.call(node, request.clone()).map(Result::ok)).await;
+            if answers.answered.iter().any(|(_, answer)| *answer == Confirmation::Yes) {
                 return;
             }
         }

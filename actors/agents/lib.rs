@@ -3,13 +3,14 @@
 //! - `state`: workers of this node, jobs of its rooms, and the kinds of agents that the cluster offers; without I/O
 //! - `actor`: carries out what `state` decides
 //! - `assignment`: finds a worker for one job, on any node
-//! - `wire`: calls between the agent services of two nodes
+//! - `wire`, `node_calls`: requests between the agent services of two nodes
 //! - `api`: registration of workers, for HTTP
 
 mod actor;
 mod api;
 mod assignment;
 mod message;
+mod node_calls;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -17,4 +18,3 @@ mod token;
 mod wire;
 
 pub use crate::api::{Agents, Registration, WorkerSession};
-pub use crate::wire::{AgentAnswer, AgentCall};

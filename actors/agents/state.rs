@@ -1,7 +1,7 @@
 //! Workers of this node, jobs of its rooms, and the kinds of agents that the cluster offers. Without I/O.
 
 use crate::api::Registration;
-use crate::wire::{AgentCall, WorkerOffer};
+use crate::wire::{Available, Kinds, Notice, Report, WorkerOffer};
 use starling_backoff::Backoff;
 use starling_cluster::member::MemberId;
 use starling_media::id::RoomKey;
@@ -29,9 +29,9 @@ pub(crate) enum AgentEffect {
     /// Send a message to a worker of this node.
     Send { worker_id: String, message: lk::server_message::Message },
     /// Call the agent services of all other nodes.
-    CallOthers(AgentCall),
+    NotifyOthers(Notice),
     /// Call the agent service of one node.
-    Call { to: MemberId, call: AgentCall },
+    Notify { to: MemberId, notice: Notice },
     /// Find a worker for a job; [`AgentsState::searched`] gets the result.
     Search { room: RoomKey, job: Box<lk::Job>, nodes: Vec<MemberId> },
     /// Have a worker that is not connected to this node end a job.
@@ -125,7 +125,7 @@ impl AgentsState {
     pub(crate) fn handle_timeout(&mut self, now: Instant) {
         if self.repeat_kinds_at.is_some_and(|at| at <= now) {
             self.repeat_kinds_at = Some(now + KINDS_INTERVAL);
-            self.effects.push_back(AgentEffect::CallOthers(self.own.call()));
+            self.effects.push_back(AgentEffect::NotifyOthers(self.own.notice()));
         }
         self.search_due(now);
     }
@@ -339,7 +339,7 @@ impl AgentsState {
             if *member != self.me && !self.others.contains_key(member) {
                 self.others.insert(member.clone(), NodeKinds::default());
                 if !self.own.kinds.is_empty() {
-                    self.effects.push_back(AgentEffect::Call { to: member.clone(), call: self.own.call() });
+                    self.effects.push_back(AgentEffect::Notify { to: member.clone(), notice: self.own.notice() });
                 }
             }
         }
@@ -364,20 +364,20 @@ impl AgentsState {
     }
 
     fn report(&mut self, report: JobReport) {
-        self.effects.push_back(AgentEffect::CallOthers(AgentCall::Report { report: report.clone() }));
+        self.effects.push_back(AgentEffect::NotifyOthers(Notice::Report(Report { report: report.clone() })));
         self.reported(report);
     }
 
     fn announce_available(&mut self, kind: AgentKind, now: Instant) {
         self.available(&kind, now);
-        self.effects.push_back(AgentEffect::CallOthers(AgentCall::Available { kind }));
+        self.effects.push_back(AgentEffect::NotifyOthers(Notice::Available(Available { kind })));
     }
 
     fn update_kinds(&mut self) {
         let kinds = self.workers.values().map(|worker| worker.registration.kind.clone()).collect();
         if self.own.kinds != kinds {
             self.own = NodeKinds { kinds, version: self.own.version + 1 };
-            self.effects.push_back(AgentEffect::CallOthers(self.own.call()));
+            self.effects.push_back(AgentEffect::NotifyOthers(self.own.notice()));
             self.publish_kinds();
         }
     }
@@ -393,7 +393,7 @@ impl AgentsState {
 }
 
 impl NodeKinds {
-    fn call(&self) -> AgentCall {
-        AgentCall::Kinds { kinds: self.kinds.clone(), version: self.version }
+    fn notice(&self) -> Notice {
+        Notice::Kinds(Kinds { kinds: self.kinds.clone(), version: self.version })
     }
 }

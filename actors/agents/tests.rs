@@ -3,7 +3,7 @@
 use crate::api::Registration;
 use crate::assignment::rank;
 use crate::state::{AgentEffect, AgentsState};
-use crate::wire::{AgentCall, WorkerOffer};
+use crate::wire::{Kinds, Notice, WorkerOffer};
 use starling_cluster::member::{BootId, MemberId};
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
@@ -73,7 +73,7 @@ impl Service {
     /// Kinds and their versions that the other nodes were sent since the last call.
     fn sent_kinds(&mut self) -> Vec<(BTreeSet<AgentKind>, u64)> {
         let sent = self.effects().into_iter().filter_map(|effect| match effect {
-            AgentEffect::CallOthers(AgentCall::Kinds { kinds, version }) => Some((kinds, version)),
+            AgentEffect::NotifyOthers(Notice::Kinds(Kinds { kinds, version })) => Some((kinds, version)),
             _ => None,
         });
         sent.collect()
@@ -197,7 +197,7 @@ fn new_members_receive_the_kinds_of_agents() {
     service.state.set_members(&members);
 
     let informed = service.effects().into_iter().filter_map(|effect| match effect {
-        AgentEffect::Call { to, call: AgentCall::Kinds { kinds, .. } } => Some((to, kinds)),
+        AgentEffect::Notify { to, notice: Notice::Kinds(Kinds { kinds, .. }) } => Some((to, kinds)),
         _ => None,
     });
     assert_eq!(informed.collect::<Vec<_>>(), [(member("new"), BTreeSet::from([kind("x")]))]);

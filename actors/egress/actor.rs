@@ -278,7 +278,7 @@ impl EgressService {
         match query {
             EgressQuery::List { reply } => respond(reply, self.state.listed(now_ns())),
             EgressQuery::Work { reply } => {
-                // Released nodes know no other kind of work.
+                // Operators see a stream as a composition without an end.
                 let streams = self.composer.streams.reservations().into_iter();
                 let streams = streams.map(|(id, _)| (id, RecordingWork::Composes { percent: 0, left_s: None }));
                 respond(reply, self.state.current_work().into_iter().chain(streams).collect());

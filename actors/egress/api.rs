@@ -7,21 +7,17 @@ use crate::disk_store::DiskStore;
 use crate::hls::Followed;
 use crate::live::Composer;
 use crate::message::{EgressMessage, EgressQuery};
-use crate::node_calls::is_older;
-use crate::node_calls::{call_living_node, call_node, try_call_node};
 use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
-use crate::replication::replicate_to;
 use crate::shared_store::{FirstScan, read_result};
 use crate::speech::Endpoint;
 use crate::speech::queue::{Claim, Queue};
 use crate::speech::sessions::CaptionSessions;
-use crate::wire::{EgressAnswer, EgressCall};
+use crate::wire::{FilePart, ListQueue, ListWork, MarkStopped, ReadResult, Retry};
 use futures_util::FutureExt;
-use futures_util::future::join_all;
 use ractor::{Actor, ActorRef, SpawnErr};
 use starling_cluster::member::{Member, MemberId};
-use starling_objects::Entry;
+use starling_objects::{Entry, NODE_CALL_TIMEOUT};
 use starling_protocol::RoomName;
 use starling_protocol::livekit::EgressStatus;
 use starling_room_logic::{CallRefusal, Plan, PlanError};
@@ -29,7 +25,8 @@ use starling_rooms::NodeContext;
 use starling_runtime::address::AddressRefused;
 use starling_runtime::calls::{Unavailable, ask, ask_within};
 use starling_runtime::inspection::{ACTOR_ANSWER_TIMEOUT, InspectedActor};
-use starling_runtime::node_calls::{call_all, other_nodes};
+use starling_runtime::node_calls::{call_all, call_any_node, ids, other_nodes, silent};
+use starling_runtime::service::{CallError, Confirmation, Handler, Request};
 use starling_storage::{ObjectPart, check_host, check_url};
 use starling_streams::{Streams, StreamsConfig};
 use std::collections::BTreeMap;
@@ -151,17 +148,7 @@ impl Egress {
         };
 
         let (service, _) = Actor::spawn(None, EgressActor, arguments).await?;
-        // The cells are empty: they are set only here.
-        let context = Arc::downgrade(&shared);
-        let disk = disk_store.clone();
-        let _ = shared.objects.send_to_older_node.set(Box::new(move |info, node: MemberId| {
-            let parts = context.upgrade().zip(disk.clone());
-            Box::pin(async move {
-                let Some((shared, disk)) = parts else { return false };
-                replicate_to(&shared, &disk, &info, &node, usize::MAX).await == Some(true)
-            })
-        }));
-
+        // The cell is empty: it is set only here.
         let _ = shared.egress.set(service.get_derived());
         Ok(Self {
             shared,
@@ -241,38 +228,43 @@ impl Egress {
         if status != EgressStatus::EgressFailed {
             return Err(EgressError::Over { status: status.as_str_name(), action: "retried" });
         }
-        let done = self.first_answer(EgressCall::Retry { id: id.into() }, |answer| *answer == EgressAnswer::Done);
+        let done = self.first_answer(Retry { id: id.into() }, |answer| *answer == Confirmation::Yes);
         done.await?.map(drop).ok_or(EgressError::Unknown)
     }
 
     /// Marks the copies of a recording that its room has stopped, so that no node lists it as running after the host's death. A node
     /// that does not answer gets the status from the host, or ends its copy once the host is lost.
     pub async fn stop_copies(&self, id: &str) {
-        let call = EgressCall::Stopped { id: id.into() };
-        let others = other_nodes(&*self.shared.cluster);
-        self.answer_call(&self.shared.me, call.clone()).await;
-        call_all(&others, |node| try_call_node(&self.shared, node, call.clone()).map(Result::ok)).await;
+        let nodes = ids(self.shared.cluster.view().borrow().living());
+        call_all(&nodes, |node| self.call(node, MarkStopped { id: id.into() }).map(Result::ok)).await;
+    }
+
+    /// Sends a request to any node.
+    async fn call<R: Request>(&self, node: &MemberId, request: R) -> Result<R::Answer, CallError>
+    where
+        Self: Handler<R>,
+    {
+        call_any_node(&*self.shared.cluster, self, node, request, NODE_CALL_TIMEOUT).await
     }
 
     /// Sends a request to this node, then to one node after the other, until one can answer it.
-    async fn first_answer(
+    async fn first_answer<R: Request + Clone>(
         &self,
-        call: EgressCall,
-        is_good: impl Fn(&EgressAnswer) -> bool,
-    ) -> Result<Option<EgressAnswer>, Unavailable> {
-        let mut answer = self.answer_call(&self.shared.me, call.clone()).await;
-        let mut silent = None;
-        for member in other_nodes(&*self.shared.cluster) {
-            if is_good(&answer) {
-                break;
-            }
-            match try_call_node(&self.shared, &member, call.clone()).await {
-                Ok(other) => answer = other,
-                Err(error) => silent = Some(error),
+        request: R,
+        is_good: impl Fn(&R::Answer) -> bool,
+    ) -> Result<Option<R::Answer>, Unavailable>
+    where
+        Self: Handler<R>,
+    {
+        let mut failure = None;
+        for node in std::iter::once(self.shared.me.clone()).chain(other_nodes(&*self.shared.cluster)) {
+            match self.call(&node, request.clone()).await {
+                Ok(answer) if is_good(&answer) => return Ok(Some(answer)),
+                Ok(_) => {}
+                Err(_) => failure = Some(silent(&node)),
             }
         }
-
-        if is_good(&answer) { Ok(Some(answer)) } else { silent.map_or(Ok(None), Err) }
+        failure.map_or(Ok(None), Err)
     }
 
     /// Deletes a recording that has ended, on all living nodes. Others receive a tombstone once they return.
@@ -286,17 +278,7 @@ impl Egress {
             return Err(EgressError::Running(info.status().as_str_name()));
         }
 
-        self.shared.objects.delete(vec![Entry::of_recording(&info)]).await?;
-        for member in other_nodes(&*self.shared.cluster) {
-            if is_older(&self.shared, &member)
-                && call_living_node(&self.shared, &member, EgressCall::Delete { id: id.into() }).await?
-                    == EgressAnswer::Failed
-            {
-                return Err(Unavailable::new(format!("node {} cannot delete the files", member.node_id)).into());
-            }
-        }
-
-        Ok(())
+        Ok(self.shared.objects.delete(vec![Entry::of_recording(&info)]).await?)
     }
 
     /// Reads a part of a composed file, beginning at byte `from`, from the shared store or a node. Copies with less than `size` bytes
@@ -308,37 +290,31 @@ impl Egress {
             return Some(part);
         }
 
-        // The file has just been composed, or only older nodes have it.
+        // The file has just been composed.
         if let Some(part) = read_result(&self.shared, id, from).await.filter(|part| part.length >= size) {
             return Some(part);
         }
 
-        let is_whole = |answer: &EgressAnswer| matches!(answer, EgressAnswer::Part { length, .. } if *length >= size);
-        match self.first_answer(EgressCall::ResultFile { id: id.into(), from }, is_whole).await {
-            Ok(Some(EgressAnswer::Part { bytes, length })) => Some(ObjectPart { bytes: bytes.bytes(), length }),
-            _ => None,
-        }
+        let is_whole = |part: &Option<FilePart>| part.as_ref().is_some_and(|part| part.length >= size);
+        let found = self.first_answer(ReadResult { id: id.into(), from }, is_whole).await;
+        let FilePart { bytes, length } = found.ok().flatten().flatten()?;
+        Some(ObjectPart { bytes: bytes.bytes(), length })
     }
 
     /// The nodes that capture or compose each recording at present, or at which it waits, by its id.
     pub async fn recording_work(&self) -> BTreeMap<String, Vec<(RecordingWork, String)>> {
         let view = Arc::clone(&self.shared.cluster.view().borrow());
-        // Released nodes publish no minutes of work.
         let has_queue =
             |member: &&Member| member.metadata.as_ref().is_some_and(|it| it.load.recordings.work_minutes > 0);
-        let queues = view.living().filter(has_queue).map(|member| (member.id.clone(), EgressCall::Queue));
-        let nodes = other_nodes(&*self.shared.cluster).into_iter().chain([self.shared.me.clone()]);
-
-        let ask = async |node: MemberId, call| match node == self.shared.me {
-            true => (self.answer_call(&node, call).await, node),
-            false => (call_node(&self.shared, &node, call).await, node),
-        };
-        let calls: Vec<_> =
-            nodes.map(|node| (node, EgressCall::Work)).chain(queues).map(|(node, call)| ask(node, call)).collect();
+        let queues = ids(view.living().filter(has_queue));
+        let nodes = ids(view.living());
+        let (work, queued) = tokio::join!(
+            call_all(&nodes, |node| self.call(node, ListWork).map(Result::ok)),
+            call_all(&queues, |node| self.call(node, ListQueue).map(Result::ok)),
+        );
 
         let mut by_recording: BTreeMap<String, Vec<(RecordingWork, String)>> = BTreeMap::new();
-        for (answer, member) in join_all(calls).await {
-            let EgressAnswer::Work(recordings) = answer else { continue };
+        for (member, recordings) in work.answered.into_iter().chain(queued.answered) {
             for (id, work) in recordings {
                 by_recording.entry(id).or_default().push((work, member.node_id.to_string()));
             }

@@ -8,12 +8,12 @@ use crate::delivery_state::{Delivered, DeliveryFailure};
 use crate::disk_store::DiskStore;
 use crate::fetch_segments::fetch_missing_segments;
 use crate::message::{EgressEvent, EgressMessage};
-use crate::node_calls::{call_living_node, call_node, latest_status};
+use crate::node_calls::{confirms, latest_status};
 use crate::node_selection::replica_nodes;
 use crate::recording::{Recording, Stage};
 use crate::service::EgressService;
 use crate::shared_store::FirstScan;
-use crate::wire::{EgressAnswer, EgressCall};
+use crate::wire::HasRecording;
 use crate::{replication, shared_store};
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
@@ -21,7 +21,8 @@ use starling_jobs::policy::CAPTURES;
 use starling_protocol::livekit::EgressStatus;
 use starling_recording::compose::Progress;
 use starling_runtime::blob::Blob;
-use starling_runtime::node_calls::other_nodes;
+use starling_runtime::node_calls::{call_living_node, other_nodes};
+use starling_runtime::service::{Confirmation, Request};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -178,14 +179,14 @@ impl EgressService {
         });
     }
 
-    /// Sends a request with a recording's status to another node. `event` turns the answer, whether it is [`EgressAnswer::Done`], into an
-    /// event for this service.
-    pub(crate) fn send_recording(
+    /// Sends a request with a recording's status to another node. `event` turns whether the node has confirmed it into an event for this
+    /// service.
+    pub(crate) fn send_recording<R: Request<Answer = Confirmation>>(
         &self,
         id: String,
         to: MemberId,
         myself: &ActorRef<EgressMessage>,
-        call: fn(Blob) -> EgressCall,
+        request: fn(Blob) -> R,
         event: fn(String, MemberId, bool) -> Option<EgressEvent>,
     ) {
         let Some(recording) = self.state.recordings().get(&id) else { return };
@@ -193,7 +194,7 @@ impl EgressService {
         let shared = Arc::clone(&self.shared);
         let myself = myself.clone();
         tokio::spawn(async move {
-            let is_done = call_node(&shared, &to, call(egress)).await == EgressAnswer::Done;
+            let is_done = confirms(&shared, &to, request(egress)).await;
             if let Some(event) = event(id, to, is_done) {
                 let _ = myself.cast(EgressMessage::Event(event));
             }
@@ -269,8 +270,9 @@ impl EgressService {
         tokio::spawn(async move {
             let mut is_elsewhere = false;
             for member in other_nodes(&*shared.cluster) {
-                let has = EgressCall::Has { id: id.clone() };
-                is_elsewhere |= call_living_node(&shared, &member, has).await != Ok(EgressAnswer::Nothing);
+                let answer = call_living_node(&*shared.cluster, &member, &HasRecording { id: id.clone() }).await;
+                // A living node that does not answer may have it.
+                is_elsewhere |= !matches!(answer, Ok(None | Some(Confirmation::No)));
             }
             let _ = myself.cast(EgressMessage::Event(EgressEvent::SearchFinished { id, is_elsewhere }));
         });

@@ -3,11 +3,11 @@
 
 use crate::api::Egress;
 use crate::message::{EgressMessage, EgressQuery};
-use crate::node_calls::call_node;
+use crate::node_calls::confirms;
 use crate::node_selection::{other_composers, replica_nodes};
 use crate::replication::replicate_to;
 use crate::stored_here::StoredHere;
-use crate::wire::{EgressAnswer, EgressCall};
+use crate::wire::StoreReplica;
 use starling_cluster::member::MemberId;
 use starling_objects::Unsecured;
 use starling_protocol::RoomName;
@@ -57,9 +57,9 @@ impl Egress {
             if !is_growing && !is_uploading {
                 for node in nodes.into_iter() {
                     // The status goes again after the files: the node refuses it if it has begun to leave meanwhile.
-                    let status = EgressCall::StoreReplica { egress: Blob::of(&egress) };
+                    let status = StoreReplica { egress: Blob::of(&egress) };
                     if replicate_to(shared, disk_store, &egress, &node, usize::MAX).await == Some(true)
-                        && call_node(shared, &node, status).await == EgressAnswer::Done
+                        && confirms(shared, &node, status).await
                     {
                         done.0.insert(egress.egress_id.clone(), (egress.updated_at, node));
                         left.recordings -= 1;

@@ -3,12 +3,13 @@
 use crate::disk_store::write_segment;
 use crate::node_calls::call_node;
 use crate::shared_store;
-use crate::wire::{EgressAnswer, EgressCall};
+use crate::wire::{FilePart, ListFiles, ReadFile};
 use starling_cluster::member::MemberId;
 use starling_recording::log::{SEGMENT_BYTES_MAX, SegmentName, segment_files};
 use starling_recording::remux::SEGMENTS_FOLDER;
 use starling_rooms::NodeContext;
 use starling_runtime::node_calls::other_nodes;
+use starling_runtime::service::CallError;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -37,8 +38,7 @@ pub(crate) async fn fetch_segments_of(
     }
 
     for member in nodes {
-        let EgressAnswer::Segments(offered) = call_node(shared, member, EgressCall::Segments { id: id.into() }).await
-        else {
+        let Ok(Some(offered)) = call_node(shared, member, ListFiles { id: id.into() }).await else {
             continue;
         };
 
@@ -48,8 +48,8 @@ pub(crate) async fn fetch_segments_of(
             if lengths.get(&segment).is_some_and(|ours| *ours >= length) || length > FETCHED_BYTES_MAX {
                 continue;
             }
-            let read = |from| EgressCall::Segment { id: id.into(), name: name.clone(), from };
-            let bytes = fetch_file(shared, member, read, FETCHED_BYTES_MAX).await?;
+            let read = |from| call_node(shared, member, ReadFile { id: id.into(), name: name.clone(), from });
+            let bytes = fetch_file(read, FETCHED_BYTES_MAX).await?;
             lengths.insert(segment, write_segment(&segments, &name, bytes).await?);
         }
     }
@@ -57,19 +57,16 @@ pub(crate) async fn fetch_segments_of(
     Ok(lengths)
 }
 
-/// Fetches a whole file from another node. `read` is the request for its bytes from an offset on.
-pub(crate) async fn fetch_file(
-    shared: &NodeContext,
-    member: &MemberId,
-    read: impl Fn(u64) -> EgressCall,
-    bytes_max: u64,
-) -> io::Result<Vec<u8>> {
+/// Fetches a whole file from another node. `read` requests its bytes from an offset on.
+pub(crate) async fn fetch_file<F>(read: impl Fn(u64) -> F, bytes_max: u64) -> io::Result<Vec<u8>>
+where
+    F: Future<Output = Result<Option<FilePart>, CallError>>,
+{
     let mut bytes = Vec::new();
     loop {
-        let EgressAnswer::Part { bytes: part, length } = call_node(shared, member, read(bytes.len() as u64)).await
-        else {
-            return Err(io::Error::new(io::ErrorKind::TimedOut, "the node did not send the file"));
-        };
+        let part = read(bytes.len() as u64).await.map_err(io::Error::other)?;
+        let FilePart { bytes: part, length } =
+            part.ok_or_else(|| io::Error::other("the node does not have the file"))?;
         if length > bytes_max {
             return Err(io::Error::other(format!("the file has {length} bytes, and the limit is {bytes_max}")));
         }

@@ -46,6 +46,8 @@ mod perform_effects;
 mod progress;
 mod recorder;
 mod recording;
+#[cfg(test)]
+mod released_tests;
 mod remote_log;
 mod replication;
 mod report;
@@ -66,7 +68,6 @@ mod webhooks;
 mod wire;
 
 pub use crate::api::{Egress, EgressError, EgressFilter};
-pub use crate::assist::{AssistCall, EarlyProgress};
 pub use crate::config::{CaptureLimits, CompositionConfig, DeliveryConfig, EgressConfig, Retention};
 pub use crate::control::PAUSED;
 pub use crate::evacuation::RecordingEvacuation;
@@ -75,7 +76,6 @@ pub use crate::progress::RecordingWork;
 pub use crate::recording::download_path;
 pub use crate::report::reported;
 pub use crate::speech::{TranscriptError, TranscriptionConfig};
-pub use crate::wire::{EgressAnswer, EgressCall};
 pub use starling_live::VideoEncoder;
 pub use starling_speech::Format as TranscriptFormat;
 pub use starling_webhooks::requested_webhooks;

@@ -1,11 +1,9 @@
 //! Lists of recordings: those in the catalog, and those that the nodes still work on.
 
 use crate::api::{Egress, EgressFilter};
-use crate::node_calls::{call_node, list_recordings};
+use crate::node_calls::list_recordings;
 use crate::shared_store::FirstScan;
-use crate::wire::EgressCall;
 use futures_util::future::try_join_all;
-use starling_cluster::member::MemberId;
 use starling_objects::{EndedRecording, Entry};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
@@ -42,7 +40,7 @@ impl Egress {
         self.known_recordings(filter).await
     }
 
-    /// Puts all recordings that have ended into the catalog, also those of older nodes. Returns the others.
+    /// Puts all recordings that have ended into the catalog. Returns the others.
     ///
     /// # Errors
     /// As [`Self::recordings`], and if the storage fails.
@@ -76,7 +74,9 @@ impl Egress {
         let objects = &self.shared.objects;
         let others = other_nodes(&*self.shared.cluster);
         let mut found = self.local_recordings().await;
-        found.extend(try_join_all(others.iter().map(|node| self.recordings_at(node))).await?.into_iter().flatten());
+        found.extend(
+            try_join_all(others.iter().map(|node| list_recordings(&self.shared, node))).await?.into_iter().flatten(),
+        );
         found.sort_by_key(|info| (info.updated_at, info.status));
         found.retain(|info| !objects.catalog().is_deleted(&info.egress_id));
 
@@ -102,18 +102,6 @@ impl Egress {
         let mut matching: Vec<_> = latest.into_values().filter(|info| filter.matches(info)).collect();
         matching.sort_by_key(|info| std::cmp::Reverse(info.started_at));
         Ok(matching)
-    }
-
-    /// An older node learns here of the deletions that it has missed.
-    async fn recordings_at(&self, node: &MemberId) -> Result<Vec<lk::EgressInfo>, Unavailable> {
-        let found = list_recordings(&self.shared, node).await?;
-        let deleted =
-            found.iter().map(|info| &info.egress_id).filter(|id| self.shared.objects.catalog().is_deleted(id));
-        let ids: Vec<String> = deleted.cloned().collect();
-        if !ids.is_empty() {
-            call_node(&self.shared, node, EgressCall::DeleteAll { ids }).await;
-        }
-        Ok(found)
     }
 }
 

@@ -3,129 +3,68 @@
 use crate::api::Egress;
 use crate::disk_store::{DiskStore, read_part};
 use crate::message::{EgressMessage, EgressQuery, EgressRequest};
-use crate::node_calls::is_older;
+use crate::progress::RecordingWork;
 use crate::recording::final_status;
-use crate::wire::{EgressAnswer, EgressCall};
+use crate::speech::sessions::{CaptionFeed, CaptionResults};
+use crate::wire::{
+    AppendFile, Assist, AssistAnswer, Compose, CompositionResult, FilePart, GetStatus, HasRecording, IsTranscribing,
+    ListAfter, ListFiles, ListFirst, ListQueue, ListWork, MarkStopped, Page, ReadFile, ReadResult, Retry, StoreLog,
+    StoreReplica, Stream, TakeOver,
+};
 use starling_cluster::limits::BODY_BYTES_MAX;
 use starling_cluster::member::MemberId;
 use starling_objects::Entry;
 use starling_protocol::livekit as lk;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::ask;
-use starling_runtime::clock;
+use starling_runtime::service::{CallRejection, Confirmation, Handler, Routes};
+use starling_streams::StreamAnswer;
 use std::collections::BTreeMap;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::sync::Arc;
 
 /// Bytes of the recordings in one answer. The rest of a message is for their framing.
 const PAGE_BYTES_MAX: usize = BODY_BYTES_MAX / 16 * 15;
 
+type Answer<T> = Result<T, CallRejection>;
+
 impl Egress {
+    /// Answers the other nodes.
+    pub fn register(&self, routes: &mut Routes) {
+        let egress = &Arc::new(self.clone());
+        routes.add::<ListFirst>(egress);
+        routes.add::<ListAfter>(egress);
+        routes.add::<GetStatus>(egress);
+        routes.add::<ListWork>(egress);
+        routes.add::<ListQueue>(egress);
+        routes.add::<HasRecording>(egress);
+        routes.add::<IsTranscribing>(egress);
+        routes.add::<MarkStopped>(egress);
+        routes.add::<Retry>(egress);
+        routes.add::<StoreReplica>(egress);
+        routes.add::<StoreLog>(egress);
+        routes.add::<TakeOver>(egress);
+        routes.add::<Compose>(egress);
+        routes.add::<CompositionResult>(egress);
+        routes.add::<ListFiles>(egress);
+        routes.add::<ReadFile>(egress);
+        routes.add::<ReadResult>(egress);
+        routes.add::<AppendFile>(egress);
+        routes.add::<Assist>(egress);
+        routes.add::<Stream>(egress);
+        routes.add::<CaptionFeed>(egress);
+    }
+
     /// The recordings of this node that the catalog may lack, replicas too.
     pub async fn local_recordings(&self) -> Vec<lk::EgressInfo> {
         ask(&self.service, |reply| EgressMessage::Query(EgressQuery::List { reply })).await.unwrap_or_default()
     }
 
-    /// Answers a request of another node, or of this one.
-    pub async fn answer_call(&self, from: &MemberId, call: EgressCall) -> EgressAnswer {
-        match (call, self.disk_store.clone()) {
-            // A node without a disk store lists its recordings too: those that it captures for a log node, and those that failed.
-            (EgressCall::List, _) => self.list_after(from, "").await,
-            (EgressCall::ListAfter { id }, _) => self.list_after(from, &id).await,
-            (EgressCall::Delete { id }, _) => self.add_tombstones(vec![id]).await,
-            (EgressCall::DeleteAll { ids }, _) => self.add_tombstones(ids).await,
-            (EgressCall::Has { id }, _) if final_status(&self.shared.objects, &id).is_some() => EgressAnswer::Done,
-            (EgressCall::ResultFile { id, from }, _) if self.has_checksum(&id) => self.read_verified(&id, from).await,
-            (EgressCall::Has { id }, _) => self.request(EgressRequest::Has { id }).await,
-            (EgressCall::Stopped { id }, _) => self.request(EgressRequest::Stopped { id }).await,
-            (EgressCall::Work, _) => {
-                let work = ask(&self.service, |reply| EgressMessage::Query(EgressQuery::Work { reply })).await;
-                EgressAnswer::Work(work.unwrap_or_default())
-            }
-            (EgressCall::Queue, _) => {
-                let queue = ask(&self.service, |reply| EgressMessage::Query(EgressQuery::Queue { reply })).await;
-                EgressAnswer::Work(queue.unwrap_or_default())
-            }
-            (EgressCall::Assist { id, call }, _) => match &self.assistant {
-                Some(assistant) => assistant.answer(&self.shared, from, &id, call).await,
-                None => EgressAnswer::Nothing,
-            },
-            (EgressCall::Stream { id, call }, _) => {
-                EgressAnswer::Stream(self.composer.answer(&self.shared, &id, call).await)
-            }
-            (EgressCall::Transcribes { id }, _) => {
-                if *self.transcript_claim.lock() == Some(id) {
-                    EgressAnswer::Done
-                } else {
-                    EgressAnswer::Nothing
-                }
-            }
-            (EgressCall::Captions(feed), _) => self
-                .captions
-                .as_ref()
-                .and_then(|it| it.feed(feed))
-                .map_or(EgressAnswer::Nothing, EgressAnswer::Captions),
-            (_, None) => EgressAnswer::Nothing,
-            (call, Some(disk_store)) => self.answer_with_disk_store(from.clone(), call, disk_store).await,
-        }
-    }
-
-    async fn answer_with_disk_store(&self, from: MemberId, call: EgressCall, disk_store: DiskStore) -> EgressAnswer {
-        let read = |egress: Blob| {
-            egress
-                .read::<lk::EgressInfo>()
-                .ok()
-                .filter(|it| !self.shared.objects.catalog().is_deleted(&it.egress_id))
-                .map(Box::new)
-        };
-
-        let request = match call {
-            EgressCall::Retry { id } => Some(EgressRequest::Retry { id }),
-            EgressCall::StoreReplica { egress } => {
-                read(egress).map(|egress| EgressRequest::StoreReplica { egress, origin: from })
-            }
-            EgressCall::StoreLog { egress } => {
-                read(egress).map(|egress| EgressRequest::StoreLog { egress, writer: from })
-            }
-            EgressCall::TakeOver { egress } => read(egress).map(|egress| EgressRequest::TakeOver { egress }),
-            EgressCall::Compose { egress } => {
-                read(egress).map(|egress| EgressRequest::AcceptComposition { egress, origin: from })
-            }
-            EgressCall::CompositionResult { egress } => {
-                read(egress).map(|egress| EgressRequest::CompositionResult { egress })
-            }
-            EgressCall::Status { id } => {
-                let found = self.local_recordings().await.into_iter().find(|egress| egress.egress_id == id);
-                let found = found.or_else(|| self.shared.objects.entry(&id)?.egress());
-                return EgressAnswer::List(found.iter().map(Blob::of).collect());
-            }
-            // Disk I/O may block for long.
-            call => {
-                let changed = if let EgressCall::AppendFile { id, .. } = &call { id.clone() } else { String::new() };
-                let answer = tokio::task::spawn_blocking(move || answer_from_disk(&disk_store, call)).await;
-                self.shared.objects.file_changed(&changed);
-                return answer.unwrap_or(EgressAnswer::Nothing);
-            }
-        };
-
-        match request {
-            Some(request @ EgressRequest::StoreReplica { .. }) => {
-                let answer = self.request(request).await;
-                // The sender must not rely on a node that leaves.
-                if self.shared.objects.is_leaving() { EgressAnswer::Nothing } else { answer }
-            }
-            Some(request) => self.request(request).await,
-            None => EgressAnswer::Nothing,
-        }
-    }
-
-    /// The recordings of this node whose ids come after `id`, as many as fit into a message.
-    async fn list_after(&self, caller: &MemberId, id: &str) -> EgressAnswer {
+    /// The recordings of this node whose ids come after `id`. A node without a disk store has some too: those that it captures for a log
+    /// node, and those that failed.
+    async fn list_after(&self, id: &str) -> Page {
         let mut all = self.local_recordings().await;
-        if is_older(&self.shared, caller) {
-            all.extend(self.shared.objects.select(Entry::egress).await);
-        }
-
         all.retain(|it| !self.shared.objects.catalog().is_deleted(&it.egress_id));
         all.sort_by_key(|it| it.updated_at);
         let all: BTreeMap<_, _> = all.iter().map(|it| (&it.egress_id, it)).collect();
@@ -136,66 +75,212 @@ impl Egress {
             let encoded = Blob::of(recording);
             bytes += encoded.len();
             if bytes > PAGE_BYTES_MAX && !page.is_empty() {
-                return EgressAnswer::Page(page);
+                return Page::Partial(page);
             }
             page.push(encoded);
         }
 
-        EgressAnswer::List(page)
+        Page::Last(page)
     }
 
-    /// Takes deletions from an older node.
-    async fn add_tombstones(&self, ids: Vec<String>) -> EgressAnswer {
-        let objects = &self.shared.objects;
-        let now_ms = clock::calendar().unix_ms;
-        objects.add_deleted_recordings(ids.into_iter().map(|id| (id, now_ms)).collect()).await;
-        objects.store_catalog().await.map_or(EgressAnswer::Failed, |()| EgressAnswer::Done)
-    }
-
-    fn has_checksum(&self, id: &str) -> bool {
-        self.shared.objects.catalog().get(id).and_then(|entry| entry.content?.checksum).is_some()
-    }
-
-    async fn read_verified(&self, id: &str, from: u64) -> EgressAnswer {
-        let part = self.shared.objects.read(&self.shared.objects.entry(id).unwrap_or_default(), from).await;
-        part.map_or(EgressAnswer::Nothing, |part| EgressAnswer::Part { bytes: part.bytes.into(), length: part.length })
-    }
-
-    /// Passes a request to the service. [`EgressAnswer::Nothing`] if it refuses or does not reply.
-    async fn request(&self, request: EgressRequest) -> EgressAnswer {
+    /// Passes a request to the service. Its silence is no refusal: the request may still be in its mailbox.
+    async fn request(&self, request: EgressRequest) -> Answer<Confirmation> {
         let is_done = ask(&self.service, |reply| EgressMessage::Request { request, reply }).await;
-        if is_done == Some(true) { EgressAnswer::Done } else { EgressAnswer::Nothing }
+        is_done.map(Confirmation::from).ok_or(CallRejection::Busy)
+    }
+
+    /// Passes on a request with a recording's status, if this node can store that recording.
+    async fn store(
+        &self,
+        egress: &Blob,
+        request: impl FnOnce(Box<lk::EgressInfo>) -> EgressRequest,
+    ) -> Answer<Confirmation> {
+        let egress: lk::EgressInfo = egress.read().map_err(|error| CallRejection::Unsupported(error.to_string()))?;
+        if self.disk_store.is_none() || self.shared.objects.catalog().is_deleted(&egress.egress_id) {
+            return Ok(Confirmation::No);
+        }
+        self.request(request(Box::new(egress))).await
+    }
+
+    /// Runs disk I/O, which may block for long; `None` without a disk store.
+    async fn on_disk<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(DiskStore) -> Option<T> + Send + 'static,
+    ) -> Option<T> {
+        let disk = self.disk_store.clone()?;
+        tokio::task::spawn_blocking(move || work(disk)).await.ok()?
     }
 }
 
-fn answer_from_disk(disk_store: &DiskStore, call: EgressCall) -> EgressAnswer {
-    let part = |path: Option<PathBuf>, from| {
-        path.and_then(|path| part_and_length(&path, from).ok()).unwrap_or(EgressAnswer::Nothing)
-    };
-    match call {
-        EgressCall::Segments { id } => {
-            EgressAnswer::Segments(disk_store.files(&id).into_iter().map(|file| (file.name, file.length)).collect())
-        }
-        EgressCall::Segment { id, name, from } => {
-            part(disk_store.files(&id).into_iter().find(|file| file.name == name).map(|file| file.path), from)
-        }
-        EgressCall::ResultFile { id, from } => part(disk_store.result_path(&id), from),
-        EgressCall::AppendFile { id, name, from, bytes } => match disk_store.append(&id, &name, from, &bytes.bytes()) {
-            Ok(()) => EgressAnswer::Done,
-            Err(error) => {
-                if error.kind() != io::ErrorKind::InvalidInput {
-                    disk_store.write_failed();
-                }
-                tracing::warn!(recording = id, file = name, %error, "file of another node's recording not stored");
-                EgressAnswer::Nothing
-            }
-        },
-        // The egress service has answered all others.
-        _ => EgressAnswer::Nothing,
+impl FilePart {
+    pub(crate) fn read(path: &Path, from: u64) -> Option<Self> {
+        let (bytes, length) = read_part(path, from).ok()?;
+        Some(Self { bytes: bytes.into(), length })
     }
 }
 
-fn part_and_length(path: &Path, from: u64) -> io::Result<EgressAnswer> {
-    let (bytes, length) = read_part(path, from)?;
-    Ok(EgressAnswer::Part { bytes: bytes.into(), length })
+fn append(disk: &DiskStore, AppendFile { id, name, from, bytes }: &AppendFile) -> Option<()> {
+    let Err(error) = disk.append(id, name, *from, &bytes.bytes()) else { return Some(()) };
+    if error.kind() != io::ErrorKind::InvalidInput {
+        disk.write_failed();
+    }
+    tracing::warn!(recording = id, file = name, %error, "file of another node's recording not stored");
+    None
+}
+
+impl Handler<ListFirst> for Egress {
+    async fn handle(&self, _: &MemberId, _: ListFirst) -> Answer<Page> {
+        Ok(self.list_after("").await)
+    }
+}
+
+impl Handler<ListAfter> for Egress {
+    async fn handle(&self, _: &MemberId, ListAfter { id }: ListAfter) -> Answer<Page> {
+        Ok(self.list_after(&id).await)
+    }
+}
+
+impl Handler<GetStatus> for Egress {
+    async fn handle(&self, _: &MemberId, GetStatus { id }: GetStatus) -> Answer<Option<Vec<Blob>>> {
+        if self.disk_store.is_none() {
+            return Ok(None);
+        }
+        let found = self.local_recordings().await.into_iter().find(|egress| egress.egress_id == id);
+        let found = found.or_else(|| self.shared.objects.entry(&id)?.egress());
+        Ok(Some(found.iter().map(Blob::of).collect()))
+    }
+}
+
+impl Handler<ListWork> for Egress {
+    async fn handle(&self, _: &MemberId, _: ListWork) -> Answer<Vec<(String, RecordingWork)>> {
+        ask(&self.service, |reply| EgressMessage::Query(EgressQuery::Work { reply })).await.ok_or(CallRejection::Busy)
+    }
+}
+
+impl Handler<ListQueue> for Egress {
+    async fn handle(&self, _: &MemberId, _: ListQueue) -> Answer<Vec<(String, RecordingWork)>> {
+        ask(&self.service, |reply| EgressMessage::Query(EgressQuery::Queue { reply })).await.ok_or(CallRejection::Busy)
+    }
+}
+
+impl Handler<HasRecording> for Egress {
+    async fn handle(&self, _: &MemberId, HasRecording { id }: HasRecording) -> Answer<Confirmation> {
+        if final_status(&self.shared.objects, &id).is_some() {
+            return Ok(Confirmation::Yes);
+        }
+        self.request(EgressRequest::Has { id }).await
+    }
+}
+
+impl Handler<IsTranscribing> for Egress {
+    async fn handle(&self, _: &MemberId, IsTranscribing { id }: IsTranscribing) -> Answer<Confirmation> {
+        Ok((*self.transcript_claim.lock() == Some(id)).into())
+    }
+}
+
+impl Handler<MarkStopped> for Egress {
+    async fn handle(&self, _: &MemberId, MarkStopped { id }: MarkStopped) -> Answer<Confirmation> {
+        self.request(EgressRequest::Stopped { id }).await
+    }
+}
+
+impl Handler<Retry> for Egress {
+    async fn handle(&self, _: &MemberId, Retry { id }: Retry) -> Answer<Confirmation> {
+        if self.disk_store.is_none() {
+            return Ok(Confirmation::No);
+        }
+        self.request(EgressRequest::Retry { id }).await
+    }
+}
+
+impl Handler<StoreReplica> for Egress {
+    async fn handle(&self, from: &MemberId, StoreReplica { egress }: StoreReplica) -> Answer<Confirmation> {
+        let answer = self.store(&egress, |egress| EgressRequest::StoreReplica { egress, origin: from.clone() }).await;
+        // The sender must not rely on a node that leaves.
+        if self.shared.objects.is_leaving() { Ok(Confirmation::No) } else { answer }
+    }
+}
+
+impl Handler<StoreLog> for Egress {
+    async fn handle(&self, from: &MemberId, StoreLog { egress }: StoreLog) -> Answer<Confirmation> {
+        self.store(&egress, |egress| EgressRequest::StoreLog { egress, writer: from.clone() }).await
+    }
+}
+
+impl Handler<TakeOver> for Egress {
+    async fn handle(&self, _: &MemberId, TakeOver { egress }: TakeOver) -> Answer<Confirmation> {
+        self.store(&egress, |egress| EgressRequest::TakeOver { egress }).await
+    }
+}
+
+impl Handler<Compose> for Egress {
+    async fn handle(&self, from: &MemberId, Compose { egress }: Compose) -> Answer<Confirmation> {
+        self.store(&egress, |egress| EgressRequest::AcceptComposition { egress, origin: from.clone() }).await
+    }
+}
+
+impl Handler<CompositionResult> for Egress {
+    async fn handle(&self, _: &MemberId, CompositionResult { egress }: CompositionResult) -> Answer<Confirmation> {
+        self.store(&egress, |egress| EgressRequest::CompositionResult { egress }).await
+    }
+}
+
+impl Handler<ListFiles> for Egress {
+    async fn handle(&self, _: &MemberId, ListFiles { id }: ListFiles) -> Answer<Option<Vec<(String, u64)>>> {
+        Ok(self
+            .on_disk(move |disk| Some(disk.files(&id).into_iter().map(|file| (file.name, file.length)).collect()))
+            .await)
+    }
+}
+
+impl Handler<ReadFile> for Egress {
+    async fn handle(&self, _: &MemberId, ReadFile { id, name, from }: ReadFile) -> Answer<Option<FilePart>> {
+        let read = move |disk: DiskStore| {
+            let file = disk.files(&id).into_iter().find(|file| file.name == name)?;
+            FilePart::read(&file.path, from)
+        };
+        Ok(self.on_disk(read).await)
+    }
+}
+
+impl Handler<ReadResult> for Egress {
+    async fn handle(&self, _: &MemberId, ReadResult { id, from }: ReadResult) -> Answer<Option<FilePart>> {
+        let objects = &self.shared.objects;
+        let has_checksum = |entry: &Entry| !entry.is_deleted() && entry.content.is_some_and(|it| it.checksum.is_some());
+        if let Some(entry) = objects.entry(&id).filter(has_checksum) {
+            let part = objects.read(&entry, from).await.ok();
+            return Ok(part.map(|part| FilePart { bytes: part.bytes.into(), length: part.length }));
+        }
+        Ok(self.on_disk(move |disk| FilePart::read(&disk.result_path(&id)?, from)).await)
+    }
+}
+
+impl Handler<AppendFile> for Egress {
+    async fn handle(&self, _: &MemberId, request: AppendFile) -> Answer<Confirmation> {
+        let id = request.id.clone();
+        let appended = self.on_disk(move |disk| append(&disk, &request)).await;
+        self.shared.objects.file_changed(&id);
+        Ok(appended.is_some().into())
+    }
+}
+
+impl Handler<Assist> for Egress {
+    async fn handle(&self, from: &MemberId, Assist { id, call }: Assist) -> Answer<AssistAnswer> {
+        Ok(match &self.assistant {
+            Some(assistant) => assistant.answer(&self.shared, from, &id, call).await,
+            None => AssistAnswer::Refused,
+        })
+    }
+}
+
+impl Handler<Stream> for Egress {
+    async fn handle(&self, _: &MemberId, Stream { id, call }: Stream) -> Answer<StreamAnswer> {
+        Ok(self.composer.answer(&self.shared, &id, call).await)
+    }
+}
+
+impl Handler<CaptionFeed> for Egress {
+    async fn handle(&self, _: &MemberId, feed: CaptionFeed) -> Answer<Option<CaptionResults>> {
+        Ok(self.captions.as_ref().and_then(|captions| captions.feed(feed)))
+    }
 }

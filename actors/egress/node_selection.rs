@@ -2,10 +2,10 @@
 //! free space. Otherwise its recorder sends the log to another node with the role; see `remote_log`.
 
 use crate::message::{EgressEvent, EgressMessage};
-use crate::node_calls::call_node;
+use crate::node_calls::confirms;
 use crate::recording::Recording;
 use crate::service::EgressService;
-use crate::wire::{EgressAnswer, EgressCall};
+use crate::wire::StoreLog;
 use ractor::ActorRef;
 use starling_cluster::member::{MemberId, Role};
 use starling_jobs::Reach;
@@ -99,8 +99,8 @@ impl EgressService {
 
             let mut log_node = None;
             for member in candidates {
-                let store = EgressCall::StoreLog { egress: Blob::of(&egress) };
-                if call_node(&shared, &member, store).await == EgressAnswer::Done {
+                let store = StoreLog { egress: Blob::of(&egress) };
+                if confirms(&shared, &member, store).await {
                     log_node = Some(member);
                     break;
                 }

@@ -6,7 +6,7 @@ use crate::message::{EgressEvent, EgressMessage};
 use crate::recorder::{LogTarget, RecorderActor, RecorderArguments, RecorderMessage};
 use crate::recording::Recording;
 use crate::service::{EgressService, Recorder, now_ns};
-use crate::wire::EgressCall;
+use crate::wire::{Compose, CompositionResult, StoreLog, TakeOver};
 use ractor::{Actor, ActorRef};
 use starling_cluster::member::MemberId;
 use starling_media::id::RoomKey;
@@ -32,13 +32,13 @@ impl EgressService {
                 }
                 EgressEffect::FinishCuts { id } => self.finish_cuts(id, myself.clone()),
                 EgressEffect::RefreshRemoteLog { id, to } => {
-                    self.send_recording(id, to, myself, |egress| EgressCall::StoreLog { egress }, |_, _, _| None);
+                    self.send_recording(id, to, myself, |egress| StoreLog { egress }, |_, _, _| None);
                 }
                 EgressEffect::TransferRecording { id, to } => self.send_recording(
                     id,
                     to,
                     myself,
-                    |egress| EgressCall::TakeOver { egress },
+                    |egress| TakeOver { egress },
                     |id, to, is_done| is_done.then_some(EgressEvent::RecordingTransferred { id, to }),
                 ),
                 EgressEffect::SendWebhook { event, egress, room } => self.send_webhook(event, *egress, room),
@@ -54,14 +54,14 @@ impl EgressService {
                     id,
                     to,
                     myself,
-                    |egress| EgressCall::Compose { egress },
+                    |egress| Compose { egress },
                     |id, to, is_done| Some(EgressEvent::OfferAnswered { id, to, is_accepted: is_done }),
                 ),
                 EgressEffect::SendResult { id, to } => self.send_recording(
                     id,
                     to,
                     myself,
-                    |egress| EgressCall::CompositionResult { egress },
+                    |egress| CompositionResult { egress },
                     |id, _, is_done| is_done.then_some(EgressEvent::ResultDelivered { id }),
                 ),
                 EgressEffect::UpdateRoom { room, info, updates, epoch } => {

@@ -16,10 +16,10 @@ pub enum RecordingWork {
     Composes {
         /// The finished share.
         percent: u8,
-        /// Estimated seconds until the end; `None` for a live stream, and from released nodes until a part is composed.
+        /// Estimated seconds until the end; `None` for a live stream.
         left_s: Option<u32>,
     },
-    /// The recording waits for a composer. Released nodes do not know this.
+    /// The recording waits for a composer.
     Waits {
         /// Estimated seconds until it is composed; `None` if no node composes.
         left_s: Option<u32>,

@@ -232,8 +232,7 @@ impl Recording {
         self.stage == Stage::Done && self.attempts > 0 && self.egress.status() == EgressStatus::EgressFailed
     }
 
-    /// Time at which the first recorder started; 0 = none has. Older nodes have no file before the end, and set
-    /// `started_at` only then.
+    /// Time at which the first recorder started; 0 = none has. Recordings stored by 0.1.0 have no file before the end.
     pub(crate) fn capture_started_at(&self) -> i64 {
         self.egress.file_results.first().map_or(self.egress.started_at, |file| file.started_at)
     }

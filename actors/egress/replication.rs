@@ -1,9 +1,9 @@
 //! Sends the growing segments of a recording to one more node, which continues it if this one is lost.
 
 use crate::disk_store::{DiskStore, RESULT, read_part};
-use crate::node_calls::{call_node, is_older};
+use crate::node_calls::{call_node, confirms};
 use crate::node_selection::replica_nodes;
-use crate::wire::{EgressAnswer, EgressCall};
+use crate::wire::{AppendFile, ListFiles, StoreReplica};
 use starling_cluster::member::MemberId;
 use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
@@ -47,15 +47,14 @@ pub(crate) async fn replicate_to(
     };
 
     // The catalog of objects copies the composed file.
-    files.retain(|file| file.name != RESULT || is_older(shared, replica_node));
-    let segments = EgressCall::Segments { id: id.clone() };
-    let EgressAnswer::Segments(replicated) = call_node(shared, replica_node, segments).await else {
+    files.retain(|file| file.name != RESULT);
+    let Ok(Some(replicated)) = call_node(shared, replica_node, ListFiles { id: id.clone() }).await else {
         return Some(false);
     };
 
     let replicated: BTreeMap<String, u64> = replicated.into_iter().collect();
-    let status = EgressCall::StoreReplica { egress: Blob::of(egress) };
-    if call_node(shared, replica_node, status).await != EgressAnswer::Done {
+    let status = StoreReplica { egress: Blob::of(egress) };
+    if !confirms(shared, replica_node, status).await {
         return Some(false);
     }
 
@@ -83,8 +82,8 @@ pub(crate) async fn replicate_to(
             }
 
             metrics::counter!("starling_recordings_copied_bytes_total").increment(sent);
-            let append = EgressCall::AppendFile { id: id.clone(), name: file.name.clone(), from, bytes: bytes.into() };
-            if call_node(shared, replica_node, append).await != EgressAnswer::Done {
+            let append = AppendFile { id: id.clone(), name: file.name.clone(), from, bytes: bytes.into() };
+            if !confirms(shared, replica_node, append).await {
                 return None;
             }
             from += sent;

@@ -5,7 +5,7 @@ use crate::cores::CoreLimits;
 use crate::message::{EgressEvent, EgressMessage};
 use crate::progress::Composers;
 use crate::service::EgressService;
-use crate::wire::EgressAnswer;
+use crate::wire::AssistAnswer;
 use ractor::ActorRef;
 use starling_cluster::member::{MemberId, Role};
 use starling_jobs::Reach;
@@ -19,7 +19,6 @@ impl EgressService {
         for member in reach.view().living() {
             let Some(node) = &member.metadata else { continue };
             if member.id != self.shared.me {
-                // A released node composes with one core.
                 composers.other_cores += node.load.recordings.slots as usize;
                 composers.other_work_minutes =
                     composers.other_work_minutes.saturating_add(node.load.recordings.work_minutes);
@@ -61,7 +60,7 @@ impl EgressService {
         let shared = Arc::clone(&self.shared);
         tokio::spawn(async move {
             let answer = match assistant.call(&shared, &to, &id, call).await {
-                EgressAnswer::Early(progress) => Some(progress),
+                Ok(AssistAnswer::Early(progress)) => Some(progress),
                 _ => None,
             };
             let _ = myself.cast(EgressMessage::Event(EgressEvent::EarlyWorkAnswered { id, from: to, answer }));

@@ -2,7 +2,7 @@
 //! them.
 
 use crate::node_report::{Census, ParticipantKey};
-use crate::relay::operator_call::{NodeAnswer, NodeCall};
+use crate::operator::{OPERATOR_CALL_TIMEOUT, TakeCensus};
 use crate::rooms::Rooms;
 use ractor::ActorId;
 use starling_cluster::View;
@@ -14,7 +14,7 @@ use starling_protocol::RoomName;
 use starling_protocol::id::NodeId;
 use starling_protocol::subroom::{is_subroom, public_name};
 use starling_runtime::clock;
-use starling_runtime::node_calls::{Answers, call_all, ids};
+use starling_runtime::node_calls::{Answers, call_all, call_any_node, ids};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -137,12 +137,9 @@ impl Rooms {
         let asked = asked_members(&view, clock::calendar().unix_ms.unsigned_abs() / TURN_MS);
         let is_partial = asked.len() < view.living().count();
 
-        let ask = async |node: &MemberId| match self
-            .call_node(node.node_id.as_str(), NodeCall::Census { signal_node: self.me() })
-            .await
-        {
-            Ok(NodeAnswer::Census(census)) => Some(census),
-            _ => None,
+        let ask = async |node: &MemberId| {
+            let request = TakeCensus { signal_node: self.me() };
+            call_any_node(&*self.context().cluster, self, node, request, OPERATOR_CALL_TIMEOUT).await.ok()
         };
         ClusterCensus::of(call_all(&ids(asked), &ask).await, is_partial)
     }

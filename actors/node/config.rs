@@ -1,6 +1,5 @@
 //! Settings of a node's rooms and services.
 
-use starling_certificates::Issuer;
 use starling_egress::EgressConfig;
 use starling_objects::ObjectsConfig;
 use starling_room_logic::RoomsConfig;
@@ -17,8 +16,6 @@ pub struct NodeConfig {
     pub storage: StorageConfig,
     /// Limits and retention of recordings, chat files and reports.
     pub objects: ObjectsConfig,
-    /// Orders the certificate of the HTTPS port; `None` if the node does not.
-    pub issuer: Option<Issuer>,
 }
 
 impl From<RoomsConfig> for NodeConfig {
@@ -29,7 +26,6 @@ impl From<RoomsConfig> for NodeConfig {
             egress: EgressConfig::default(),
             storage: StorageConfig::default(),
             objects: ObjectsConfig::default(),
-            issuer: None,
         }
     }
 }

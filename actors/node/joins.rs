@@ -142,7 +142,7 @@ impl Rooms {
             return Err(OpenError::Join(closing()));
         }
 
-        // Signal nodes of older versions do not check revocations.
+        // The revocation may not have reached the signal node yet.
         self.check_revocations(join).map_err(OpenError::Join)?;
         if join.parameters.reconnect {
             // If it gives up, or its session is gone, the client joins again, perhaps through another signal node.

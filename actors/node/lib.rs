@@ -10,14 +10,12 @@ mod config;
 mod drain;
 mod files;
 mod host_search;
-mod inbox;
-mod inspect;
 mod joins;
 mod load_history;
 mod local_session;
 mod moves;
 mod node_report;
-mod operator;
+pub mod operator;
 mod overload;
 mod pending_rejoins;
 mod quality;
@@ -38,15 +36,16 @@ mod tests;
 pub use census::ClusterCensus;
 pub use config::NodeConfig;
 pub use drain::{DataLeft, DrainPlan, DrainProgress, DrainStage, PlannedMove, RemainingRoom, StreamGuard};
-pub use inbox::{ClusterConnection, InboxReceiver, inbox};
 pub use load_history::LoadMinute;
 pub use local_session::LocalSession;
 pub use moves::{Transfer, TransferError};
 pub use node_report::{ActorCount, ActorEntry, Census, ParticipantKey};
-pub use operator::MovedRoom;
+pub use operator::{
+    ActorList, Cordon, Drain, Forget, ForgetOutcome, GetActor, GetLoadHistory, GetProgress, GetSettings, ListActors,
+    ListBackhauls, ListEvents, MovedRoom, Operator, OperatorError, PreviewDrain, SetRoles, Undrain,
+};
 pub use pending_rejoins::{PendingRejoins, is_rejoin_request};
 pub use relay::isolation::BALANCER_NOTICE;
-pub use relay::operator_call::{ForgetOutcome, NodeAnswer, NodeCall, OperatorError};
 pub use rooms::Rooms;
 pub use starling_backhaul::{BackhaulReport, BackhaulTraffic};
 pub use starling_room_logic::{CallRefusal, ParticipantQuality, RoomAnswer, RoomCall};

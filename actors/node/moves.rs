@@ -1,7 +1,6 @@
 //! Moves and forwards participants to other rooms. The destination reserves identity and place first, so that a participant
 //! never leaves its room for one that refuses it.
 
-use crate::room_calls::CallFailure;
 use crate::rooms::Rooms;
 use starling_placement::RoomHints;
 use starling_protocol::livekit as lk;
@@ -43,8 +42,6 @@ pub enum TransferError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Reservation {
     Made,
-    /// The host is of an earlier version, so the room was only checked.
-    Checked,
     RoomEnded,
 }
 
@@ -135,15 +132,6 @@ impl Rooms {
             Ok(RoomAnswer::Refused(refusal)) => Err(refusal.into()),
             Ok(RoomAnswer::Nothing) => Ok(Reservation::RoomEnded),
             Ok(_) => Ok(Reservation::Made),
-            Err(CallFailure::Unreadable(_)) => {
-                if room.max_participants > 0 && room.num_participants >= room.max_participants {
-                    return Err(CallRefusal::Full.into());
-                }
-                let known = self
-                    .call(RoomName::from_ref(&room.name), RoomCall::Participant { identity: identity.clone() })
-                    .await?;
-                if known.is_done() { Err(CallRefusal::IdentityTaken.into()) } else { Ok(Reservation::Checked) }
-            }
             Err(failure) => Err(Unavailable::from(failure).into()),
         }
     }

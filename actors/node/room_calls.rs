@@ -19,6 +19,7 @@ use starling_rooms::RoomMessage;
 use starling_runtime::calls::{REQUEST_WAIT_MAX, Unavailable, ask, ask_within};
 use starling_runtime::clock;
 use starling_runtime::ids::Ids;
+use starling_runtime::service::CallError;
 use std::time::Duration;
 use tokio::time::{sleep, timeout, timeout_at};
 
@@ -34,7 +35,7 @@ pub(crate) enum CallFailure {
     Placement(JoinError),
     /// The host runs another version, or the message is too large.
     #[error("the room's node cannot read the request: {0}")]
-    Unreadable(String),
+    Unreadable(CallError),
     #[error(transparent)]
     Unavailable(Unavailable),
 }
@@ -123,15 +124,11 @@ impl Rooms {
         &self,
         host: &MemberId,
         room: &RoomName,
-        mut call: RoomCall,
+        call: RoomCall,
         attempt: Attempt,
     ) -> Result<CallEvent, CallFailure> {
         if *host == self.context().me {
             return Ok(CallEvent::Replied(self.perform_attempt(room, call, attempt).await));
-        }
-        // Hosts of earlier versions read the epoch from the call.
-        if let (RoomCall::Create { epoch, .. }, Some(current)) = (&mut call, &attempt.epoch) {
-            epoch.clone_from(current);
         }
         relay::send_attempt(&self.relay, host, room, call, attempt).await.map_err(CallFailure::Unreadable)
     }
@@ -260,14 +257,6 @@ impl Rooms {
             self.revocations().revoke(revocations).await;
         }
         None
-    }
-
-    /// Performs the call of a node that neither repeats calls nor reads other failures than `Nothing`.
-    pub(crate) async fn call_for_older_node(&self, room: &RoomName, call: RoomCall) -> RoomAnswer {
-        match self.call(room, call).await {
-            Ok(RoomAnswer::Refused(_)) | Err(_) => RoomAnswer::Nothing,
-            Ok(answer) => answer,
-        }
     }
 }
 

@@ -2,20 +2,19 @@
 
 use crate::config::NodeConfig;
 use crate::drain::DrainController;
-use crate::inbox::ClusterConnection;
 use crate::load_history::LoadHistory;
 use crate::overload::Overload;
 use crate::relay::{Relay, RetryReason};
 use crate::room_logs::{self, RoomLogs};
 use crate::stalls::Stalls;
-use crate::{breakouts, colocation, relay, stalls};
+use crate::{breakouts, colocation, operator, relay, stalls};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use ractor::ActorRef;
 use starling_agents::Agents;
-use starling_certificates::Issuer;
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
+use starling_cluster::messaging::ClusterHandle;
 use starling_egress::Egress;
 use starling_media::command::MediaEvent;
 use starling_media::worker::{MediaPlane, Relocation};
@@ -30,7 +29,9 @@ use starling_rooms::{
     SupervisorMessage,
 };
 use starling_runtime::calls::{Unavailable, ask, ask_within};
+use starling_runtime::clock;
 use starling_runtime::journal::Journal;
+use starling_runtime::service::Routes;
 use starling_storage::Storage;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -54,7 +55,6 @@ pub struct Rooms {
     pub(crate) logs: Arc<RoomLogs>,
     /// Hashes of the settings that must be the same on all nodes, by name.
     pub settings: watch::Sender<BTreeMap<String, String>>,
-    pub(crate) issuer: Option<Issuer>,
     pub(crate) relay: Arc<Relay>,
     pub(crate) drain_controller: Arc<DrainController>,
     pub(crate) load_history: Arc<LoadHistory>,
@@ -72,7 +72,7 @@ impl Rooms {
         config: impl Into<NodeConfig>,
         media: MediaPlane,
         events: mpsc::Receiver<MediaEvent>,
-        cluster: ClusterConnection,
+        cluster: Arc<dyn ClusterHandle>,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
         // Boxed, so that the actors are compiled in this crate only, and not again in every crate that starts them.
         Box::pin(Self::start_actors(config.into(), media, events, cluster))
@@ -82,7 +82,7 @@ impl Rooms {
         config: NodeConfig,
         media: MediaPlane,
         events: mpsc::Receiver<MediaEvent>,
-        cluster: ClusterConnection,
+        cluster: Arc<dyn ClusterHandle>,
     ) -> Result<Self, StartError> {
         Self::start_with_tables(config, media, events, cluster, |_| {}).await
     }
@@ -95,15 +95,14 @@ impl Rooms {
         config: NodeConfig,
         media: MediaPlane,
         events: mpsc::Receiver<MediaEvent>,
-        cluster: ClusterConnection,
+        cluster: Arc<dyn ClusterHandle>,
         start_tables: impl FnOnce(&Arc<Storage>),
     ) -> Result<Self, StartError> {
         if media.worker_count() == 0 {
             return Err(StartError::NoWorkers);
         }
 
-        let ClusterConnection { cluster, inbox } = cluster;
-        let NodeConfig { rooms: config, egress, storage, objects, issuer } = config;
+        let NodeConfig { rooms: config, egress, storage, objects } = config;
         let storage = Arc::new(Storage::open(storage)?);
         let objects = Objects::new(objects, Arc::clone(&storage), Arc::clone(&cluster));
         let started = Arc::new(SetOnce::new());
@@ -120,7 +119,6 @@ impl Rooms {
             actors,
             egress,
             agents,
-            issuer,
             storage_task,
             relay: Arc::new(Relay::new(cluster)),
             drain_controller: Arc::default(),
@@ -131,7 +129,7 @@ impl Rooms {
             logs: Arc::default(),
             settings: watch::Sender::default(),
         };
-        tokio::spawn(relay::dispatch::run(rooms.clone(), inbox));
+        tokio::spawn(relay::watch::run(rooms.clone()));
         tokio::spawn(stalls::watch(Arc::downgrade(&rooms.stalls)));
         tokio::spawn(colocation::run(rooms.clone()));
         tokio::spawn(breakouts::run(rooms.clone()));
@@ -139,6 +137,19 @@ impl Rooms {
         // The cell is empty: it is set only here.
         let _ = started.set(rooms.clone());
         Ok(rooms)
+    }
+
+    /// Receives the messages of other nodes, for the rooms and for the services that were started with them.
+    pub fn register(&self, routes: &mut Routes) {
+        let rooms = Arc::new(self.clone());
+        relay::serve::register(&rooms, routes);
+        operator::register(&rooms, routes);
+        routes.on_view(move |view| rooms.losses.lock().view_changed(view, clock::now()));
+
+        self.actors.register(routes);
+        self.objects().register(routes);
+        self.egress.register(routes);
+        self.agents.register(routes);
     }
 
     /// Actor of a room that placement has assigned to this node. Waits until the room has started.

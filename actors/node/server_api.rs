@@ -22,7 +22,7 @@ impl Rooms {
         }
 
         let hints = RoomHints { max_participants: request.max_participants, region: self.region() };
-        // Each attempt sets the epoch that placement has named.
+        // Nodes of 0.3.0 require an epoch. Each attempt sets the one that placement has named.
         let epoch = Epoch { counter: 0, decider: self.context().me.clone() };
         let call = RoomCall::Create { request: Blob::of(&request), epoch };
         let unavailable = |reason: String| JoinError::Unavailable { reason: reason.into() };

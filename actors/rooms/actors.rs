@@ -1,6 +1,5 @@
 //! The actors that run while a node has rooms or may get some.
 
-use crate::continuity::checkpoint;
 use crate::continuity::checkpoint::checkpoints::Checkpoints;
 use crate::continuity::migration::datagram_relay::DatagramRelays;
 use crate::continuity::replication::message::ReplicaStoreMessage;
@@ -21,13 +20,10 @@ use dashmap::DashMap;
 use futures_util::future::BoxFuture;
 use ractor::{Actor, ActorRef};
 use starling_backhaul::Backhauls;
-use starling_cluster::View;
-use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
 use starling_media::command::MediaEvent;
 use starling_media::worker::MediaPlane;
 use starling_objects::Objects;
-use starling_placement::Input;
 use starling_placement::PlacementSettings;
 use starling_protocol::RoomName;
 use starling_revocation::Revocations;
@@ -178,18 +174,6 @@ impl RoomActors {
         let by_name: BTreeMap<_, _> =
             replicas.into_iter().chain(unconfirmed).chain(rooms).map(|room| (room.name.clone(), room)).collect();
         Some(by_name.into_values().collect())
-    }
-
-    /// Handles a change of the cluster's members.
-    pub fn view_changed(&self, view: &View) {
-        checkpoint::view_changed(&self.context, view);
-    }
-
-    /// Handles the loss of the link to a process of another node.
-    pub fn link_lost(&self, member: MemberId) {
-        // Both actors run as long as the rooms.
-        let _ = self.supervisor.cast(SupervisorMessage::Lost(member.clone()));
-        let _ = self.placement.cast(PlacementMessage::Input(Input::LinkLost(member)));
     }
 
     /// All actors, for operators.

@@ -6,7 +6,6 @@
 
 mod actors;
 mod continuity;
-mod dispatcher;
 mod error;
 mod join_notes;
 mod media_event_router;
@@ -17,12 +16,12 @@ mod placement;
 #[cfg(test)]
 mod released_tests;
 mod room;
+mod routes;
 mod session;
 mod supervisor;
 
 pub use actors::RoomActors;
 pub use continuity::migration::session_migration::DETACHED_MAX;
-pub use dispatcher::{Dispatcher, OVERLOADED};
 pub use error::{RelocateError, StartError};
 pub use join_notes::{JoinNote, JoinNotes};
 pub use node_context::{BreakoutCommand, NodeContext, WantedRoom};

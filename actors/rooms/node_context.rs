@@ -201,6 +201,11 @@ impl NodeContext {
         !self.served.is_empty() || keys.into_iter().any(is_served)
     }
 
+    /// The actor of a room that this node serves.
+    pub(crate) fn served_room(&self, name: &RoomName) -> Option<ActorRef<RoomMessage>> {
+        self.served.get(name).map(|entry| entry.clone())
+    }
+
     /// Whether another living node accepts rooms.
     pub fn others_take_rooms(&self) -> bool {
         let view = self.cluster.view();

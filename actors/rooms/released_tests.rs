@@ -1,25 +1,27 @@
-//! Compatibility with the released version `0058223` in mixed clusters. Each line of `released.txt` has the type and
-//! the body of a message that this version wrote. The current code must decode all of them, and keep all their fields
-//! when it encodes them again.
+//! Compatibility with 0.3.0 in mixed clusters. Each line of `released.txt` has the type and the body of a message that it accepts and
+//! may send. The current code must decode all of them, and keep all their fields when it encodes them again.
 
 #[path = "../support/runtime/released_messages_tests.rs"]
 mod comparison;
 
-use crate::continuity::{checkpoint, migration};
-use comparison::{Check, assert_read_and_written_whole, lost};
+use crate::continuity::{checkpoint, migration, replication};
+use comparison::{Check, assert_read_and_written_whole, lost, lost_of_request};
 use starling_placement::Message as Placement;
 use std::collections::BTreeMap;
 
 #[test]
 fn messages_of_released_nodes_are_read_and_written_whole() {
     let checks: BTreeMap<&str, Check> = BTreeMap::from([
-        ("document.Call", lost::<starling_room_logic::continuity::wire::Call> as Check),
+        ("Fetch", lost_of_request::<replication::serve::FetchReplica> as Check),
+        ("Merge", lost_of_request::<replication::serve::MergeDocument>),
         ("document.Message", lost::<starling_room_logic::continuity::wire::Message>),
-        ("handover.Call", lost::<migration::wire::Call>),
+        ("Expect", lost_of_request::<migration::wire::AwaitRoom>),
+        ("Hand", lost_of_request::<migration::wire::ImportSessions>),
         ("handover.Cast", lost::<migration::wire::Cast>),
         ("handover.HandedSession", lost::<migration::wire::SessionTransfer>),
         ("placement", lost_of_placement),
-        ("spare.Call", lost::<checkpoint::wire::Call>),
+        ("GiveUp", lost_of_request::<checkpoint::wire::DiscardTerm>),
+        ("Decide", lost_of_request::<checkpoint::wire::Decide>),
         ("spare.Cast", lost::<checkpoint::wire::Cast>),
     ]);
     assert_read_and_written_whole(include_str!("released.txt"), &checks);

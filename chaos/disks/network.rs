@@ -9,8 +9,8 @@ use rand::rngs::StdRng;
 use starling_cluster::member::{LinkState, MemberId, NodeId, NodeMetadata, Role};
 use starling_cluster::messaging::{BoxFuture, CallError, CastError, ClusterHandle, IncomingMessage, Topic, Urgency};
 use starling_cluster::{SingleNode, View};
-use starling_objects::{CATALOG, Objects, ObjectsConfig, StorageCall};
-use starling_runtime::encoding::{decode, encode};
+use starling_objects::{GetVote, KeepCopy, Objects, ObjectsConfig};
+use starling_runtime::service::{Routes, is_request};
 use starling_storage::{Database, Storage, Store};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
@@ -24,6 +24,7 @@ pub(crate) struct Process {
     pub objects: Arc<Objects>,
     pub tasks: JoinSet<()>,
     pub clock: Clock,
+    routes: Routes,
     disk: Disk,
     view: watch::Sender<Arc<View>>,
 }
@@ -59,11 +60,13 @@ impl Network {
             Storage::simulated(Store::of(disk.clone()), Database::in_directory(disk.clone()), bucket.map(Store::of));
         let handle = Handle { network: Arc::downgrade(network), me: me.clone(), view: view.subscribe() };
         let objects = clock.call(|| Objects::new(config, Arc::new(storage), Arc::new(handle)));
+        let mut routes = Routes::default();
+        objects.register(&mut routes);
         let running = Arc::clone(&objects);
         let run = async move { running.run(Box::new(|| Box::pin(async { Some(Vec::new()) }))).await };
         let tasks = JoinSet::from_iter([clock.run(run)]);
 
-        network.lock().processes.insert(me.node_id, Process { objects, tasks, clock, disk, view });
+        network.lock().processes.insert(me.node_id, Process { objects, tasks, clock, routes, disk, view });
     }
 
     /// Lets each node see the nodes that it can reach.
@@ -89,36 +92,24 @@ impl Network {
 
     fn deliver(&mut self, to: &MemberId, message: IncomingMessage) -> Option<()> {
         let process = self.processes.get_mut(&to.node_id)?;
-        if message.topic == CATALOG {
-            process.clock.call(|| process.objects.serve(message));
-            return Some(());
-        }
-
-        let call = storage_call(&message.body)?;
-        let is_ignored = matches!(
-            (&call, process.disk.state().bug),
-            (StorageCall::Keep { .. }, Some(Bug::NoCopies)) | (StorageCall::Vote, Some(Bug::NoVotes))
-        );
-        let objects = Arc::clone(&process.objects);
-        let reply = message.reply?;
-
+        let is_ignored = match process.disk.state().bug {
+            Some(Bug::NoCopies) => is_request::<KeepCopy>(&message.body),
+            Some(Bug::NoVotes) => is_request::<GetVote>(&message.body),
+            _ => false,
+        };
         if is_ignored {
             return None;
         }
 
-        process.tasks.spawn(process.clock.run(async move {
-            drop(reply.send(Ok(encode(&objects.answer(&message.from, call).await).unwrap_or_default())))
-        }));
+        if let Some(work) = process.clock.call(|| process.routes.dispatch(message)) {
+            process.tasks.spawn(process.clock.run(work));
+        }
         Some(())
     }
 
     fn generator(&mut self, is_vote: bool) -> &mut StdRng {
         if is_vote { &mut self.vote_random } else { &mut self.random }
     }
-}
-
-fn storage_call(body: &Bytes) -> Option<StorageCall> {
-    decode::<BTreeMap<String, BTreeMap<String, StorageCall>>>(body).ok()?.remove("Storage")?.remove("call")
 }
 
 #[derive(Debug)]
@@ -164,7 +155,7 @@ impl ClusterHandle for Handle {
     ) -> BoxFuture<'a, Result<Bytes, CallError>> {
         let exchange = async move {
             let (reply, answer) = oneshot::channel();
-            let is_vote = topic != CATALOG && storage_call(&body) == Some(StorageCall::Vote);
+            let is_vote = is_request::<GetVote>(&body);
             self.travel(to, is_vote).await?;
             self.network
                 .upgrade()?
@@ -174,8 +165,7 @@ impl ClusterHandle for Handle {
             self.travel(to, is_vote).await.and(answer)
         };
 
-        Box::pin(
-            async move { timeout(limit, exchange).await.ok().flatten().ok_or_else(|| CallError::LinkLost(to.clone())) },
-        )
+        let lost = || CallError::Unreachable { to: to.clone(), was_sent: true };
+        Box::pin(async move { timeout(limit, exchange).await.ok().flatten().ok_or_else(lost) })
     }
 }

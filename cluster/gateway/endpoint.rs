@@ -7,7 +7,7 @@ use crate::gateway::state::{Dropped, Effect, EndpointState, InboundCall};
 use crate::gateway::transport::Transport;
 use crate::gateway::{LinkStatus, StatusChange};
 use crate::member::MemberId;
-use crate::messaging::{CallError, CastError, IncomingMessage, MessageHandler, Topic, Urgency};
+use crate::messaging::{CallError, CallRejection, CastError, IncomingMessage, MessageHandler, Topic, Urgency};
 use crate::metrics;
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
@@ -158,10 +158,7 @@ impl LinkEndpoint {
         self.handler.link_lost(&self.member);
     }
 
-    fn answer_later(
-        self: &Arc<Self>,
-        call: InboundCall,
-    ) -> oneshot::Sender<Result<Bytes, crate::messaging::Unreadable>> {
+    fn answer_later(self: &Arc<Self>, call: InboundCall) -> oneshot::Sender<Result<Bytes, CallRejection>> {
         let (reply, answer) = oneshot::channel();
         let endpoint = Arc::clone(self);
         tokio::spawn(async move {
@@ -351,14 +348,14 @@ mod tests {
         let timeout = Duration::from_millis(70);
         let answer = left.call(TOPIC, Bytes::new(), timeout).unwrap();
         let to = member("ND_right", 1);
-        assert_eq!(answer.await.unwrap(), Err(CallError::Timeout { to: to.clone(), timeout }));
+        assert_eq!(answer.await.unwrap(), Err(CallError::TimedOut { to: to.clone(), timeout }));
 
         let answer = left.call(TOPIC, Bytes::new(), limits::CALL_TIMEOUT_MAX).unwrap();
         right.end();
         assert!(matches!(statuses.recv().await, Some(StatusChange { link: 9, status: LinkStatus::Silent })));
 
         left.end();
-        assert_eq!(answer.await.unwrap(), Err(CallError::LinkLost(to.clone())));
+        assert_eq!(answer.await.unwrap(), Err(CallError::Unreachable { to: to.clone(), was_sent: true }));
         handler.lost.notified().await;
         assert!(left.call(TOPIC, Bytes::new(), timeout).is_err());
     }

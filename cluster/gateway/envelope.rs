@@ -54,6 +54,8 @@ pub(crate) enum AnswerBody {
     Unreadable { why: String },
     /// The call was not carried out, because too many others wait for an answer.
     Busy,
+    /// The call was carried out, but its answer has too many bytes.
+    TooLarge { bytes: usize },
 }
 
 /// Encodes a value as MessagePack.

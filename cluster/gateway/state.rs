@@ -13,7 +13,7 @@ use crate::gateway::reassembly::Reassembly;
 use crate::gateway::window::{Frame, Outgoing, Window};
 use crate::limits;
 use crate::member::MemberId;
-use crate::messaging::{CallError, CastError, Topic, Unreadable, Urgency};
+use crate::messaging::{CallError, CallRejection, CastError, Topic, Urgency};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -198,7 +198,7 @@ impl EndpointState {
     pub(crate) fn answer(
         &mut self,
         call: u64,
-        result: Option<Result<Bytes, Unreadable>>,
+        result: Option<Result<Bytes, CallRejection>>,
         now: Instant,
         effects: &mut Vec<Effect>,
     ) {
@@ -206,15 +206,14 @@ impl EndpointState {
             return;
         }
 
-        match result {
-            Some(Ok(body)) if body.len() > limits::BODY_BYTES_MAX => {
-                let why = format!("answer of {} bytes exceeds the limit of {}", body.len(), limits::BODY_BYTES_MAX);
-                self.send_answer(call, AnswerBody::Unreadable { why }, now, effects);
-            }
-            Some(Ok(body)) => self.send_answer(call, AnswerBody::Done(body), now, effects),
-            Some(Err(Unreadable { why })) => self.send_answer(call, AnswerBody::Unreadable { why }, now, effects),
-            None => {}
-        }
+        let body = match result {
+            Some(Ok(body)) if body.len() > limits::BODY_BYTES_MAX => AnswerBody::TooLarge { bytes: body.len() },
+            Some(Ok(body)) => AnswerBody::Done(body),
+            Some(Err(CallRejection::Busy)) => AnswerBody::Busy,
+            Some(Err(CallRejection::Unsupported(why))) => AnswerBody::Unreadable { why },
+            None => return,
+        };
+        self.send_answer(call, body, now, effects);
     }
 
     /// Handles a received envelope of this link.
@@ -253,7 +252,7 @@ impl EndpointState {
     pub(crate) fn tick(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         while let Some((_, call)) = self.deadlines.first().copied().filter(|(deadline, _)| *deadline <= now) {
             if let Some(Waiting { timeout, .. }) = self.remove_call(call) {
-                let result = Err(CallError::Timeout { to: self.to.clone(), timeout });
+                let result = Err(CallError::TimedOut { to: self.to.clone(), timeout });
                 effects.push(Effect::Answered { call, result });
             }
         }
@@ -291,7 +290,8 @@ impl EndpointState {
     /// Ends the link: all waiting calls fail.
     pub(crate) fn end(&mut self, effects: &mut Vec<Effect>) {
         for call in std::mem::take(&mut self.calls).into_keys() {
-            effects.push(Effect::Answered { call, result: Err(CallError::LinkLost(self.to.clone())) });
+            let result = Err(CallError::Unreachable { to: self.to.clone(), was_sent: true });
+            effects.push(Effect::Answered { call, result });
         }
         self.deadlines.clear();
         self.received_calls.clear();
@@ -374,8 +374,9 @@ impl EndpointState {
         }
         let result = match body {
             AnswerBody::Done(body) => Ok(body),
-            AnswerBody::Unreadable { why } => Err(CallError::Unreadable { to: self.to.clone(), why }),
-            AnswerBody::Busy => Err(CallError::Cast(CastError::Congested(self.to.clone()))),
+            AnswerBody::Unreadable { why } => Err(CallError::Unsupported { to: self.to.clone(), why }),
+            AnswerBody::Busy => Err(CallError::Busy(self.to.clone())),
+            AnswerBody::TooLarge { bytes } => Err(CallError::TooLarge { bytes, limit: limits::BODY_BYTES_MAX }),
         };
         effects.push(Effect::Answered { call, result });
     }
@@ -385,7 +386,7 @@ impl EndpointState {
     fn handle_undecodable(&mut self, envelope: &Envelope, why: String, now: Instant, effects: &mut Vec<Effect>) {
         effects.push(Effect::Dropped(Dropped::Unreadable));
         if envelope.answer != 0 && self.remove_call(envelope.answer).is_some() {
-            let result = Err(CallError::Unreadable { to: self.to.clone(), why });
+            let result = Err(CallError::Unsupported { to: self.to.clone(), why });
             effects.push(Effect::Answered { call: envelope.answer, result });
         } else if envelope.call != 0 {
             self.send_answer(envelope.call, AnswerBody::Unreadable { why }, now, effects);

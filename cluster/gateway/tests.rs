@@ -5,7 +5,7 @@ use crate::gateway::envelope::{self, AnswerBody, Content, Envelope};
 use crate::gateway::state::{CloseReason, Dropped, Effect, EndpointState, InboundCall};
 use crate::limits;
 use crate::link::testing::member;
-use crate::messaging::{CallError, CastError, Topic, Unreadable, Urgency};
+use crate::messaging::{CallError, CallRejection, CastError, Topic, Urgency};
 use bytes::Bytes;
 use serde::Serialize;
 use std::collections::VecDeque;
@@ -56,7 +56,7 @@ impl Link {
         result
     }
 
-    fn answer(&mut self, call: u64, result: Result<Bytes, Unreadable>) {
+    fn answer(&mut self, call: u64, result: Result<Bytes, CallRejection>) {
         let mut effects = Vec::new();
         self.right.state.answer(call, Some(result), self.now, &mut effects);
         self.collect_right(effects);
@@ -181,13 +181,32 @@ fn answers_are_matched_to_calls_by_number() {
     assert_eq!(calls, [1, 2]);
 
     link.answer(2, Ok(Bytes::from_static(b"B")));
-    link.answer(1, Err(Unreadable { why: "odd".into() }));
+    link.answer(1, Err(CallRejection::Unsupported("odd".into())));
     link.deliver_all();
 
-    let unreadable = CallError::Unreadable { to: member("ND_right", 1), why: "odd".into() };
+    let unreadable = CallError::Unsupported { to: member("ND_right", 1), why: "odd".into() };
     let expected = [
         Effect::Answered { call: 2, result: Ok(Bytes::from_static(b"B")) },
         Effect::Answered { call: 1, result: Err(unreadable) },
+    ];
+    assert_eq!(link.left_effects(), expected);
+}
+
+#[test]
+fn a_busy_service_and_an_oversized_answer_are_not_taken_for_another_version() {
+    let mut link = Link::new();
+    link.call(b"a", limits::CALL_TIMEOUT_MAX).unwrap();
+    link.call(b"b", limits::CALL_TIMEOUT_MAX).unwrap();
+    link.deliver_all();
+
+    let limit = limits::BODY_BYTES_MAX;
+    link.answer(1, Err(CallRejection::Busy));
+    link.answer(2, Ok(vec![0; limit + 1].into()));
+    link.deliver_all();
+
+    let expected = [
+        Effect::Answered { call: 1, result: Err(CallError::Busy(member("ND_right", 1))) },
+        Effect::Answered { call: 2, result: Err(CallError::TooLarge { bytes: limit + 1, limit }) },
     ];
     assert_eq!(link.left_effects(), expected);
 }
@@ -199,7 +218,7 @@ fn an_answer_after_the_timeout_is_dropped() {
     link.call(b"a", timeout).unwrap();
     link.advance(timeout);
 
-    let result = Err(CallError::Timeout { to: member("ND_right", 1), timeout });
+    let result = Err(CallError::TimedOut { to: member("ND_right", 1), timeout });
     assert_eq!(link.left_effects(), [Effect::Answered { call: 1, result }]);
     link.answer(1, Ok(Bytes::new()));
     link.deliver_all();
@@ -217,7 +236,8 @@ fn the_end_of_a_link_fails_all_calls() {
     link.call(b"b", limits::CALL_TIMEOUT_MAX).unwrap();
     let mut effects = Vec::new();
     link.left.state.end(&mut effects);
-    let lost = |call| Effect::Answered { call, result: Err(CallError::LinkLost(member("ND_right", 1))) };
+    let error = CallError::Unreachable { to: member("ND_right", 1), was_sent: true };
+    let lost = |call| Effect::Answered { call, result: Err(error.clone()) };
     assert_eq!(effects, [lost(1), lost(2)]);
 }
 
@@ -236,13 +256,13 @@ fn unanswered_calls_are_limited_on_both_sides() {
     link.delivered();
     let seq = limits::CALLS_MAX as u64 + 1;
     let content = Content::Call { topic: TOPIC, timeout_ms: 1, body: Bytes::new() };
-    let effects = link.inject(Envelope { call: 5_000, ..envelope_of(seq, &content) });
+    let effects = link.inject(Envelope { call: seq, ..envelope_of(seq, &content) });
     let [Effect::Send(bytes)] = &effects[..] else { panic!("{effects:?}") };
 
     let answer = envelope::decode_envelope(bytes).unwrap();
     assert_eq!(
         (answer.answer, envelope::decode_content(&answer.content).unwrap()),
-        (5_000, Content::Answer(AnswerBody::Busy))
+        (seq, Content::Answer(AnswerBody::Busy))
     );
 }
 
@@ -382,7 +402,7 @@ fn an_answer_of_another_version_ends_its_call() {
     let [Effect::Dropped(Dropped::Unreadable), Effect::Answered { call: 1, result }] = &effects[..] else {
         panic!("{effects:?}")
     };
-    assert!(matches!(result, Err(CallError::Unreadable { .. })));
+    assert!(matches!(result, Err(CallError::Unsupported { .. })));
 }
 
 #[test]

@@ -184,7 +184,7 @@ impl Links {
     async fn send_call(&self, to: &MemberId, topic: Topic, body: Bytes, timeout: Duration) -> Result<Bytes, CallError> {
         let endpoint = self.sessions.endpoint_to(to).ok_or_else(|| CastError::NoLink(to.clone()))?;
         let answer = endpoint.call(topic, body, timeout)?;
-        answer.await.unwrap_or_else(|_| Err(CallError::LinkLost(to.clone())))
+        answer.await.unwrap_or_else(|_| Err(CallError::Unreachable { to: to.clone(), was_sent: true }))
     }
 
     /// Closes all links and the port, and waits until that is done.
@@ -199,9 +199,10 @@ impl Links {
 fn outcome(result: &Result<Bytes, CallError>) -> &'static str {
     match result {
         Ok(_) => "answered",
-        Err(CallError::Cast(_)) => "not_sent",
-        Err(CallError::Timeout { .. }) => "timeout",
-        Err(CallError::LinkLost(_)) => "link_lost",
-        Err(CallError::Unreadable { .. }) => "unreadable",
+        Err(CallError::Busy(_)) => "busy",
+        Err(CallError::Unreachable { was_sent: false, .. } | CallError::TooLarge { .. }) => "not_sent",
+        Err(CallError::TimedOut { .. }) => "timeout",
+        Err(CallError::Unreachable { was_sent: true, .. }) => "link_lost",
+        Err(CallError::Unsupported { .. }) => "unreadable",
     }
 }

@@ -8,7 +8,9 @@ use starling_cluster::key::{ClusterKey, ClusterKeys};
 use starling_cluster::limits;
 use starling_cluster::link::{GreetError, Greeting, LinkConfig, LinkEvent, Links};
 use starling_cluster::member::{BootId, MemberId};
-use starling_cluster::messaging::{CallError, CastError, IncomingMessage, MessageHandler, Topic, Unreadable, Urgency};
+use starling_cluster::messaging::{
+    CallError, CallRejection, CastError, IncomingMessage, MessageHandler, Topic, Urgency,
+};
 use std::io::{BufRead, BufReader, Write};
 use std::net::SocketAddr;
 use std::process::{Child, ChildStdin, Command, Stdio};
@@ -66,7 +68,7 @@ impl MessageHandler for CountingHandler {
                 let text = serde_json::json!([counts[0], counts[1], counts[2], resident_kib()]).to_string();
                 drop(reply.send(Ok(text.into())));
             }
-            (UNDECODABLE, Some(reply)) => drop(reply.send(Err(Unreadable { why: "unknown message".into() }))),
+            (UNDECODABLE, Some(reply)) => drop(reply.send(Err(CallRejection::Unsupported("unknown message".into())))),
             (MUTE, Some(reply)) => drop(tokio::spawn(async move {
                 let _reply = reply;
                 std::future::pending::<()>().await;
@@ -246,15 +248,15 @@ async fn calls_are_answered(node: &Node, other: &MemberId) {
 
     took.sort();
     println!("call of 64 bytes: p50 {:?}, p99 {:?}", percentile(&took, 50), percentile(&took, 99));
-    let unreadable = CallError::Unreadable { to: other.clone(), why: "unknown message".into() };
+    let unreadable = CallError::Unsupported { to: other.clone(), why: "unknown message".into() };
     assert_eq!(call(node, other, UNDECODABLE, "").await, Err(unreadable));
 
     let timeout = Duration::from_millis(50);
     let late = node.links.call(other, MUTE, Bytes::new(), timeout).await;
-    assert_eq!(late, Err(CallError::Timeout { to: other.clone(), timeout }));
+    assert_eq!(late, Err(CallError::TimedOut { to: other.clone(), timeout }));
 
     let too_large = vec![0; limits::BODY_BYTES_MAX + 1];
-    assert!(matches!(call(node, other, ECHO, too_large).await, Err(CallError::Cast(CastError::TooLarge { .. }))));
+    assert!(matches!(call(node, other, ECHO, too_large).await, Err(CallError::TooLarge { .. })));
     let later_life = member("ND_a", 2);
     assert_eq!(call(node, &later_life, ECHO, "").await, Err(CastError::NoLink(later_life.clone()).into()));
 }
@@ -389,7 +391,7 @@ async fn a_killed_peer_is_lost_and_then_refused(node: &mut Node, other: &mut Oth
     let lost = began.elapsed();
     expect(node, &LinkEvent::Refused(other.id.clone())).await;
     println!("killed: lost after {lost:?}, refused after {:?}", began.elapsed());
-    assert_eq!(pending.await, Err(CallError::LinkLost(other.id.clone())));
+    assert_eq!(pending.await, Err(CallError::Unreachable { to: other.id.clone(), was_sent: true }));
 
     let gone = node.links.cast(&other.id, NUMBERS, Urgency::Needed, Bytes::new());
     assert_eq!(gone, Err(CastError::NoLink(other.id.clone())));
@@ -445,7 +447,7 @@ async fn report_when_window_allows(node: &Node, of: &MemberId) -> [u64; 4] {
                 let report: [u64; 4] = serde_json::from_slice(&text).expect("four numbers");
                 return report;
             }
-            Err(CallError::Cast(CastError::Congested(_))) => tokio::time::sleep(Duration::from_millis(1)).await,
+            Err(CallError::Busy(_)) => tokio::time::sleep(Duration::from_millis(1)).await,
             Err(error) => panic!("{error}"),
         }
     }

@@ -1,10 +1,10 @@
 //! Merges a backup into a running cluster. Later changes and requested deletions win, so it can be repeated.
 
 use super::archive::{Counts, Item, Reader, damaged, invalid};
-use crate::erasure::Eraser;
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
 use serde::Serialize;
+use starling_erasure::Eraser;
 use starling_objects::{Entry, Objects, PutError};
 use starling_protocol::keys::KeyRing;
 use starling_tables::ExportedTable;

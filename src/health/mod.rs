@@ -20,8 +20,7 @@ mod tests;
 pub(crate) mod unlisted_proxy;
 mod verdict;
 
-pub(crate) use monitor::run;
-pub(crate) use report::TOPIC;
+pub(crate) use monitor::start;
 
 use starling_cluster::member::Fault;
 

@@ -4,22 +4,22 @@ use super::addresses::probed_addresses;
 use super::clock_check::{ClockCheck, agree};
 use super::describe;
 use super::isolation::Isolation;
-use super::prober::{self, PROBE_TIMEOUT};
+use super::prober::{PROBE_TIMEOUT, Prober};
 use super::prober_choice::ProberChoice;
 use super::reachability::{Reachability, Round};
-use super::report::{Report, Request, TOPIC};
+use super::report::{Report, Request};
 use super::verdict::Verdict;
 use futures_util::future::join_all;
 use starling_cluster::limits::SMALL_CLUSTER_MAX;
 use starling_cluster::member::{Fault, Health, Load, Member};
-use starling_cluster::messaging::{CallError, ClusterHandle};
+use starling_cluster::messaging::ClusterHandle;
 use starling_cluster::{Cluster, View};
 use starling_media::command::{MediaCommand, PeerActivity};
 use starling_media::worker::MediaPlane;
 use starling_node::Rooms;
 use starling_runtime::clock;
-use starling_runtime::encoding::{decode, encode};
-use starling_tables::Calls;
+use starling_runtime::node_calls::call_node;
+use starling_runtime::service::Routes;
 use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -40,15 +40,24 @@ const PROBERS: usize = 3;
 /// Lag from which a media worker may drop probes or answer them too late, milliseconds.
 const LAG_MAX_MS: u32 = 128;
 
-/// Checks this node, and probes others for them, until the task is aborted. Without `may_leave_service`, faults are only reported.
-pub(crate) async fn run(cluster: Cluster, media: MediaPlane, rooms: Rooms, calls: Calls, may_leave_service: bool) {
-    let is_reached = AtomicBool::new(false);
-    let (found, remote_fault) = watch::channel(None);
-    tokio::join!(
-        prober::serve(calls, cluster.view(), &is_reached),
-        RemoteChecks::default().run(&cluster, &media, &rooms, found, &is_reached),
-        publish(&cluster, &media, remote_fault, may_leave_service),
-    );
+/// Probes other nodes for them. Returns the task that checks this node. Without `may_leave_service`, faults are only reported.
+pub(crate) fn start(
+    cluster: Cluster,
+    media: MediaPlane,
+    rooms: Rooms,
+    routes: &mut Routes,
+    may_leave_service: bool,
+) -> impl Future<Output = ()> + use<> {
+    let prober = Arc::new(Prober { views: cluster.view(), is_reached: AtomicBool::new(false) });
+    routes.add::<Request>(&prober);
+
+    async move {
+        let (found, remote_fault) = watch::channel(None);
+        tokio::join!(
+            RemoteChecks::default().run(&cluster, &media, &rooms, found, &prober.is_reached),
+            publish(&cluster, &media, remote_fault, may_leave_service),
+        );
+    }
 }
 
 async fn publish(
@@ -212,13 +221,12 @@ impl RemoteChecks {
     ) -> bool {
         let request = Request { addresses: probed_addresses(view, me) };
         self.reachability.set_addresses(&request.addresses, me.address.ip());
-        let Ok(body) = encode(&request) else { return false };
 
         let probers = self.probers.choose(view, if has_problem { PROBERS } else { 1 });
         // The probes, their control, and the call itself.
         let limit = (PROBE_TIMEOUT + view.longest_round_trip()) * 3;
         let began = clock::calendar();
-        let answers = join_all(probers.iter().map(|prober| cluster.call(&prober.id, TOPIC, body.clone(), limit))).await;
+        let answers = join_all(probers.iter().map(|prober| call_node(cluster, &prober.id, &request, limit))).await;
         let own = clock::calendar();
         let mut reports = Vec::new();
 
@@ -228,10 +236,7 @@ impl RemoteChecks {
         }
 
         for (prober, answer) in probers.iter().zip(answers) {
-            if matches!(answer, Err(CallError::Unreadable { .. })) {
-                self.probers.record_unable(&prober.id);
-            }
-            let report = answer.ok().and_then(|body| decode::<Option<Report>>(&body).ok().flatten());
+            let report = answer.ok().flatten();
             let is_clean = |report: &Report| self.reachability.lost(report) == 0 && agree(report.unix_ms, own.unix_ms);
             self.probers.record(&prober.id, report.as_ref().is_some_and(is_clean));
             reports.extend(report);

@@ -4,15 +4,13 @@ use super::addresses::{ADDRESSES_MAX, control_addresses, hosts_rooms, media};
 use super::report::{PROBES, Report, Request};
 use futures_util::StreamExt as _;
 use futures_util::future::try_join_all;
-use futures_util::stream::{FuturesUnordered, poll_fn};
+use futures_util::stream::FuturesUnordered;
 use rand::seq::IteratorRandom as _;
 use starling_cluster::View;
 use starling_cluster::member::{Member, MemberId};
-use starling_cluster::messaging::{IncomingMessage, Unreadable};
 use starling_media::stun_client::{binding_request, mapped_address};
 use starling_runtime::clock;
-use starling_runtime::encoding::{decode, encode};
-use starling_tables::Calls;
+use starling_runtime::service::{CallRejection, Handler};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -24,27 +22,22 @@ use tokio::time::timeout;
 
 /// Time beyond the round trip after which a probe is lost.
 pub(super) const PROBE_TIMEOUT: Duration = Duration::from_millis(300);
-/// Requests that are served at the same time.
-const REQUESTS_MAX: usize = 16;
 /// Third nodes that are probed as a control; one of them may have the same fault as the caller.
 const CONTROLS: usize = 2;
 
-/// Answers requests until the cluster has stopped. The answer is `None` if this node cannot probe now.
-pub(super) async fn serve(mut calls: Calls, views: watch::Receiver<Arc<View>>, is_reached: &AtomicBool) {
-    let answer = |call: IncomingMessage| {
-        let view = Arc::clone(&views.borrow());
-        async move {
-            let answer = match decode(&call.body) {
-                Ok(request) => encode(&report(&view, &call.from, &request, is_reached).await),
-                Err(error) => Err(error),
-            };
-            if let Some(reply) = call.reply {
-                // The caller's time limit may have passed.
-                let _ = reply.send(answer.map_err(|error| Unreadable { why: error.to_string() }));
-            }
-        }
-    };
-    poll_fn(|context| calls.poll_recv(context)).for_each_concurrent(REQUESTS_MAX, answer).await;
+/// Answers the requests of other nodes.
+#[derive(Debug)]
+pub(super) struct Prober {
+    pub(super) views: watch::Receiver<Arc<View>>,
+    /// This node's own address has answered the last probes.
+    pub(super) is_reached: AtomicBool,
+}
+
+impl Handler<Request> for Prober {
+    async fn handle(&self, from: &MemberId, request: Request) -> Result<Option<Report>, CallRejection> {
+        let view = Arc::clone(&self.views.borrow());
+        Ok(report(&view, from, &request, &self.is_reached).await)
+    }
 }
 
 async fn report(view: &View, caller: &MemberId, request: &Request, is_reached: &AtomicBool) -> Option<Report> {

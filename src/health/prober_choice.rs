@@ -2,7 +2,7 @@
 
 use starling_cluster::View;
 use starling_cluster::member::{LinkState, Member, MemberId};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Stays with a prober that finds nothing wrong, and otherwise goes through all nodes.
 #[derive(Debug, Default)]
@@ -10,17 +10,13 @@ pub(super) struct ProberChoice {
     /// Probers whose last report was missing or showed a problem, with the number of that failure.
     failed: BTreeMap<MemberId, u64>,
     failures: u64,
-    /// Nodes of versions that cannot probe.
-    unable: BTreeSet<MemberId>,
 }
 
 impl ProberChoice {
     /// Up to `count` probers. Each node begins with its successors by id, which spreads the work.
     pub(super) fn choose<'a>(&mut self, view: &'a View, count: usize) -> Vec<&'a Member> {
         self.failed.retain(|id, _| view.alive(id).is_some());
-        self.unable.retain(|id| view.alive(id).is_some());
-        let is_able = |member: &&Member| member.link == LinkState::Up && !self.unable.contains(&member.id);
-        let mut probers = view.living().filter(is_able).collect::<Vec<_>>();
+        let mut probers = view.living().filter(|member| member.link == LinkState::Up).collect::<Vec<_>>();
         let region = view.region_of(&view.me);
         probers.sort_by_cached_key(|it| {
             (it.health().fault.is_some(), self.failed.get(&it.id), it.region() != region, it.id < view.me)
@@ -37,9 +33,5 @@ impl ProberChoice {
             self.failures += 1;
             self.failed.insert(prober.clone(), self.failures);
         }
-    }
-
-    pub(super) fn record_unable(&mut self, prober: &MemberId) {
-        self.unable.insert(prober.clone());
     }
 }

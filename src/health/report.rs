@@ -1,15 +1,21 @@
 //! Messages between a node and its probers: the other nodes that test its public address.
 
 use serde::{Deserialize, Serialize};
-use starling_cluster::messaging::Topic;
+use starling_runtime::requests;
+use starling_runtime::service::{Service, Topic};
 use std::net::SocketAddr;
 
-/// Topic of the calls.
-pub(crate) const TOPIC: Topic = Topic(0x0e00);
+/// Each request opens a few sockets, so the budget is small.
+const PROBER: Service = Service::new("probes", Topic(0x0e00)).with_budget(16);
 /// STUN requests that a prober sends to each address in one round.
 pub(super) const PROBES: u32 = 10;
 
-/// Request for a [`Report`].
+requests! {
+    PROBER;
+    Request() -> Option<Report>;
+}
+
+/// Request for a [`Report`]. The answer is `None` if the prober cannot probe now.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Request {
     /// Media addresses of the caller; none for a node that hosts no rooms.

@@ -228,8 +228,7 @@ fn public_addresses_are_probed_rather_than_private_or_shared_ones() {
 #[test]
 fn probers_change_until_one_finds_nothing_wrong() {
     let mut choice = ProberChoice::default();
-    let view = view(2, 5, |_, _| {});
-    choice.record_unable(&id(4));
+    let view = view(2, 4, |_, _| {});
     let asked = [false, false, false, true, true].map(|is_clean| {
         let prober = choice.choose(&view, 1)[0].id.clone();
         choice.record(&prober, is_clean);

@@ -64,7 +64,7 @@ impl WorkerSocket {
         if let Err(error) = check_deployment(&request.deployment) {
             return tracing::warn!(agent = request.agent_name, %error, "refused an agent worker");
         }
-        let Some(mut session) = agents.register(registration(request, api_key)).await else { return };
+        let Some(mut session) = agents.add_worker(registration(request, api_key)).await else { return };
 
         let worker_id = session.worker_id.clone();
         let response = lk::RegisterWorkerResponse { worker_id, server_info: Some(server_info), ..Default::default() };

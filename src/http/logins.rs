@@ -2,13 +2,13 @@
 
 use super::refusal::Refusal;
 use super::state::HttpState;
-use crate::ended_logins::EndedLogins;
 use starling_access::Alias;
 use starling_cluster::messaging::ClusterHandle;
+use starling_logins::EndedLogins;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
+use starling_runtime::service::Routes;
 use starling_storage::Storage;
-use starling_tables::Calls;
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
@@ -32,11 +32,11 @@ impl HttpState {
         &self,
         cluster: &Arc<dyn ClusterHandle>,
         storage: &Storage,
-        calls: Calls,
+        routes: &mut Routes,
         tasks: &mut JoinSet<()>,
     ) {
-        let logins = self.ended_logins.get_or_init(|| EndedLogins::new(Arc::clone(cluster), storage));
-        tasks.spawn(Arc::clone(logins).run(calls));
+        let logins = self.ended_logins.get_or_init(|| EndedLogins::new(Arc::clone(cluster), storage, routes));
+        tasks.spawn(Arc::clone(logins).run());
     }
 
     /// Waits a few seconds at most until the ended logins have been read from the storage.

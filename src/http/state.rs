@@ -10,30 +10,30 @@ use super::refusal::Refusal;
 use super::rtc::connected_participants::{ConnectedParticipants, Registration};
 use super::rtc::websocket_handoff::HandoffQueue;
 use super::start_wait::StartWait;
-use crate::audit::{AuditEvent, AuditTrail};
 use crate::config::{Config, Integrations, Upload, has_development_key};
-use crate::ended_logins::EndedLogins;
-use crate::erasure::{self, Eraser, Stores};
 use crate::health::unlisted_proxy::UnlistedProxy;
 use crate::room_backend::RoomBackend;
 use metrics_exporter_prometheus::PrometheusHandle;
 use parking_lot::Mutex;
 use starling_access::derived_keys::derive;
+use starling_audit::{AuditEvent, AuditTrail};
 use starling_cluster::View;
 use starling_cluster::member::Fault;
 use starling_cluster::messaging::ClusterHandle;
+use starling_erasure::{Eraser, Stores};
 use starling_integrations::bigbluebutton::{self, BigBlueButton, is_meeting_room};
+use starling_logins::EndedLogins;
 use starling_media::worker::MediaPlane;
-use starling_node::{ParticipantKey, PendingRejoins, Rooms, Unavailable, is_rejoin_request};
+use starling_node::{Operator, ParticipantKey, PendingRejoins, Rooms, Unavailable, is_rejoin_request};
 use starling_protocol::RoomName;
 use starling_protocol::keys::{KeyRing, Secret};
 use starling_protocol::limits::Limits;
 use starling_protocol::response::EncodedResponse;
 use starling_runtime::address::AllowedAddresses;
 use starling_runtime::live_setting::LiveSetting;
+use starling_runtime::service::Routes;
 use starling_storage::{GuardedClient, Storage};
 use starling_stored_meetings::StoredMeetings;
-use starling_tables::Calls;
 use starling_telephone::Telephone;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -45,6 +45,7 @@ use tokio::task::JoinSet;
 #[derive(Debug)]
 pub(crate) struct ClusterServices {
     pub(crate) rooms: Arc<dyn RoomBackend>,
+    pub(crate) operator: Operator,
     pub(crate) view: watch::Receiver<Arc<View>>,
 }
 
@@ -167,21 +168,25 @@ impl HttpState {
     }
 
     /// Accepts sessions from now on. A second call has no effect.
-    pub fn start_serving(&self, rooms: Arc<dyn RoomBackend>, view: watch::Receiver<Arc<View>>) {
-        if self.services.set(ClusterServices { rooms, view }).is_err() {
+    pub fn start_serving(&self, rooms: Arc<dyn RoomBackend>, cluster: Arc<dyn ClusterHandle>, routes: Arc<Routes>) {
+        let view = cluster.view();
+        let operator = Operator::new(cluster, routes);
+        if self.services.set(ClusterServices { rooms, operator, view }).is_err() {
             tracing::debug!("the node accepts sessions already");
         }
     }
 
-    /// Reads the stored meetings, and keeps them up to date for as long as the returned task runs.
+    /// Reads the stored meetings, and keeps them up to date for as long as the task runs.
     pub(crate) fn start_meetings(
         &self,
         cluster: &Arc<dyn ClusterHandle>,
         storage: &Arc<Storage>,
-        calls: Calls,
-    ) -> JoinSet<()> {
+        routes: &mut Routes,
+        tasks: &mut JoinSet<()>,
+    ) {
         let stored = self.meetings.stored.get_or_init(|| StoredMeetings::new(Arc::clone(cluster), storage));
-        JoinSet::from_iter([Arc::clone(stored).run(calls)])
+        stored.register(routes);
+        tasks.spawn(Arc::clone(stored).run());
     }
 
     /// Adds an event to the audit trail, without waiting for the storage or for other nodes.
@@ -195,7 +200,7 @@ impl HttpState {
         rooms: Rooms,
         client: GuardedClient,
         isolation: Option<starling_cluster::Isolation>,
-        inboxes: bigbluebutton::Inboxes,
+        routes: &mut Routes,
         tasks: &mut JoinSet<()>,
     ) {
         let secrets = self.integrations.bigbluebutton.clone();
@@ -209,11 +214,11 @@ impl HttpState {
             dial_number: self.telephone_settings.numbers().into_iter().next(),
             client,
             isolation,
-            auditor: self.audit_trail.clone(),
+            audit_trail: Arc::clone(&self.audit_trail),
             signer: Arc::new(LinkSigner(self.keys.clone())),
             protects_recordings: self.integrations.protect_recordings,
         };
-        self.bigbluebutton.get_or_init(|| BigBlueButton::start(rooms, options, inboxes, tasks));
+        self.bigbluebutton.get_or_init(|| BigBlueButton::start(rooms, options, routes, tasks));
     }
 
     /// That service, if the room is one of its meetings.
@@ -227,9 +232,9 @@ impl HttpState {
     }
 
     /// Starts the service that completes erasures. The services whose data it purges must have started.
-    pub(crate) fn start_eraser(&self, rooms: Rooms, inboxes: erasure::Inboxes, tasks: &mut JoinSet<()>) {
+    pub(crate) fn start_eraser(&self, rooms: Rooms, routes: &mut Routes, tasks: &mut JoinSet<()>) {
         if let Some(stores) = self.stores(rooms) {
-            self.eraser.get_or_init(|| Eraser::start(stores, inboxes, tasks));
+            self.eraser.get_or_init(|| Eraser::start(stores, routes, tasks));
         }
     }
 

@@ -5,6 +5,7 @@ mod admin_changes;
 mod admin_titles;
 mod development;
 mod egress;
+mod fake_node;
 mod fake_rooms;
 mod fields;
 mod files;
@@ -30,10 +31,10 @@ use starling_cluster::SingleNode;
 use starling_cluster::member::{BootId, Capacity, Load, MemberId, NodeId, NodeMetadata, Role};
 use starling_cluster::messaging::ClusterHandle;
 use starling_media::worker::MediaPlane;
-use starling_node::NodeCall;
 use starling_protocol::keys::{KeyRing, Secret};
 use starling_protocol::livekit as lk;
 use starling_protocol::token::{Claims, VideoGrants, sign};
+use starling_runtime::service::Routes;
 use starling_storage::{Storage, StorageConfig};
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -71,17 +72,23 @@ async fn server(change: impl FnOnce(&mut Config)) -> Server {
     let rooms = Arc::new(FakeRooms::default());
     let (media, _) = MediaPlane::without_workers(1);
     let (state, _) = HttpState::new(&config, media, None);
-    state.start_serving(Arc::clone(&rooms) as Arc<dyn RoomBackend>, alone().view());
+    start_serving(&state, &rooms, Arc::new(alone()));
     serve(state, rooms).await
+}
+
+fn start_serving(state: &HttpState, rooms: &Arc<FakeRooms>, cluster: Arc<dyn ClusterHandle>) {
+    state.start_serving(Arc::clone(rooms) as Arc<dyn RoomBackend>, cluster, fake_node::routes(rooms));
 }
 
 async fn serve(state: Arc<HttpState>, rooms: Arc<FakeRooms>) -> Server {
     let cluster: Arc<dyn ClusterHandle> = Arc::new(alone());
     let config = StorageConfig::default();
     let storage = Arc::new(Storage::open(config).expect("storage"));
-    let mut meetings = state.start_meetings(&cluster, &storage, tokio::sync::mpsc::channel(1).1);
-    state.start_logins(&cluster, &storage, tokio::sync::mpsc::channel(1).1, &mut meetings);
-    meetings.spawn(Arc::clone(&state.audit_trail).start(cluster, &storage, tokio::sync::mpsc::channel(1).1));
+    let mut meetings = tokio::task::JoinSet::new();
+    let routes = &mut Routes::default();
+    state.start_meetings(&cluster, &storage, routes, &mut meetings);
+    state.start_logins(&cluster, &storage, routes, &mut meetings);
+    meetings.spawn(Arc::clone(&state.audit_trail).start(cluster, &storage, routes));
 
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
     let address = listener.local_addr().expect("address");

@@ -10,6 +10,7 @@ use starling_cluster::JoinError;
 use starling_cluster::identity::IdentityError;
 use starling_cluster::key::KeyError;
 use starling_media::worker::MediaStartError;
+use starling_runtime::service::DuplicateRoute;
 use starling_storage::StorageError;
 
 /// Reason why a node does not start.
@@ -39,6 +40,9 @@ pub enum StartError {
     /// The rooms do not start.
     #[error("rooms cannot start")]
     Rooms(#[from] starling_rooms::StartError),
+    /// Two services claim the same messages.
+    #[error(transparent)]
+    Routes(#[from] DuplicateRoute),
     /// The telephone service does not start.
     #[error("the telephone service cannot start: {0}")]
     Telephone(std::io::Error),

@@ -3,7 +3,7 @@
 use crate::http::HttpState;
 use starling_ingress::{Ingress, Reservations};
 use starling_node::Rooms;
-use starling_tables::Calls;
+use starling_runtime::service::Routes;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::net::TcpListener;
@@ -19,9 +19,9 @@ pub(crate) struct RunningIngress {
 }
 
 impl RunningIngress {
-    pub(crate) fn start(state: &HttpState, rooms: Rooms, calls: Calls, rtmp: Vec<TcpListener>) -> Self {
+    pub(crate) fn start(state: &HttpState, rooms: Rooms, routes: &mut Routes, rtmp: Vec<TcpListener>) -> Self {
         let mut tasks = JoinSet::new();
-        let service = Ingress::start(rooms, calls, &mut tasks);
+        let service = Ingress::start(rooms, routes, &mut tasks);
         let rtmp_addresses: Vec<SocketAddr> = rtmp.iter().filter_map(|listener| listener.local_addr().ok()).collect();
         for listener in rtmp {
             tasks.spawn(Arc::clone(&service).serve_rtmp(listener));

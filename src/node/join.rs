@@ -7,66 +7,38 @@ use crate::cluster::{self, ClusterAddresses};
 use crate::config::Config;
 use crate::machine::capacity::capacity;
 use crate::node::http_servers::HttpServers;
-use crate::{COMMIT, VERSION, health};
+use crate::{COMMIT, VERSION};
 use starling_cluster::Cluster;
 use starling_cluster::identity::{Identity, IdentityError};
 use starling_cluster::key::ClusterKeys;
 use starling_cluster::member::NodeMetadata;
 use starling_cluster::messaging::ClusterHandle;
-use starling_integrations::bigbluebutton;
-use starling_node::{ClusterConnection, NodeConfig};
+use starling_node::NodeConfig;
 use starling_objects::ALONE_TIME;
-use starling_tables::Calls;
+use starling_runtime::service::Inbox;
 use std::net::IpAddr;
 use std::os::unix::fs::DirBuilderExt as _;
-use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Time in which other nodes find a node that has neither seeds nor former members. Until then it applies no retention.
 const DISCOVERY_TIME: Duration = Duration::from_secs(12);
 
-/// Inboxes for the calls of other nodes that are not for the rooms.
-pub(super) struct DivertedCalls {
-    pub(super) ingress: Calls,
-    pub(super) meetings: Calls,
-    pub(super) logins: Calls,
-    pub(super) audit: Calls,
-    pub(super) health: Calls,
-    pub(super) telephone: starling_telephone::Inboxes,
-    pub(super) bigbluebutton: bigbluebutton::Inboxes,
-    pub(super) erasure: crate::erasure::Inboxes,
-}
-
-/// Completes the metadata with the URL for browsers, and joins the cluster. Also returns the inboxes for other nodes' messages.
+/// Completes the metadata with the URL for browsers, and joins the cluster. Also returns the inbox for other nodes' messages.
 pub(super) async fn join_cluster(
     config: &Config,
     keys: Option<ClusterKeys>,
     http_servers: &HttpServers,
     metadata: &mut NodeMetadata,
-) -> Result<(Cluster, ClusterConnection, DivertedCalls), StartError> {
+) -> Result<(Cluster, Inbox), StartError> {
     let addresses = ClusterAddresses::choose(config).await?;
     metadata.http = url_for_browsers(config, http_servers, keys.is_some().then(|| addresses.advertise.ip()));
     if keys.is_none() {
         tracing::info!("no cluster key: this node is alone and opens no cluster port");
     }
 
-    let (deliver, inbox) = starling_node::inbox();
-    let (deliver, ingress) = starling_ingress::divert_calls(deliver);
-    let (deliver, meetings) = starling_stored_meetings::divert_calls(deliver);
-    let (deliver, logins) = crate::ended_logins::divert_calls(deliver);
-    let (deliver, audit) = crate::audit::divert_calls(deliver);
-    let (deliver, health) = starling_tables::divert_calls(health::TOPIC, deliver);
-    let (deliver, bigbluebutton) = bigbluebutton::divert_calls(deliver);
-    let (deliver, telephone) = starling_telephone::divert_calls(deliver);
-    let (deliver, erasure) = crate::erasure::divert_calls(deliver);
+    let (inbox, deliver) = Inbox::open();
     let cluster = Cluster::start(cluster::cluster_config(config, keys, addresses, metadata.clone()), deliver).await?;
-    let connection = ClusterConnection { cluster: Arc::new(cluster.clone()), inbox };
-
-    Ok((
-        cluster,
-        connection,
-        DivertedCalls { ingress, meetings, logins, audit, health, telephone, bigbluebutton, erasure },
-    ))
+    Ok((cluster, inbox))
 }
 
 /// Checks the age of the stored data, and completes the settings of their retention. Leaves the cluster if they are outdated.

@@ -35,11 +35,13 @@ use crate::room_backend::BoxFuture;
 use crate::rooms::{rooms_config, set_limits};
 use crate::turn::{media_addresses, urls_by_name};
 use crate::{health, telemetry};
+use starling_certificates::Issuer;
 use starling_cluster::identity::Identity;
 use starling_cluster::member::NodeMetadata;
 use starling_cluster::messaging::ClusterHandle;
 use starling_cluster::{Cluster, JoinError};
 use starling_node::{DrainPlan, Rooms};
+use starling_runtime::service::Routes;
 use starling_storage::GuardedClient;
 use starling_telephone::Telephone;
 use starling_webhooks::WebhookSender;
@@ -68,7 +70,7 @@ pub struct Node {
     address: AddressWatch,
     rooms: Rooms,
     sessions_gone: mpsc::Receiver<()>,
-    /// Tasks that publish the load, check and audit the node, advise on scaling and renew the certificate.
+    /// Tasks that answer other nodes, publish the load, check and audit the node, advise on scaling and renew the certificate.
     tasks: Vec<JoinHandle<()>>,
     /// Tasks that serve `turn.udp_port`.
     turn_tasks: JoinSet<()>,
@@ -129,7 +131,6 @@ impl Node {
         let sip_ports = telephone::open(&config, &metadata.media, &certificate.certificates)?;
         let (state, sessions_gone) = HttpState::new(&config, media.plane.clone(), metrics);
         let mut rooms_config = rooms_config(&config, state.keys.clone(), &metadata)?;
-        rooms_config.issuer = certificate.issuer.clone();
         state.has_handoff.store(inherited_websockets.len() > 0, Ordering::Release);
 
         let certificates = &certificate.certificates;
@@ -139,24 +140,32 @@ impl Node {
         let http_servers = HttpServers::start(&state, ports, certificates, tcp_media, turn_server, store.is_some());
 
         data.check_bucket().await?;
-        let (cluster, connection, calls) = join_cluster(&config, cluster_keys, &http_servers, &mut metadata).await?;
+        let (cluster, inbox) = join_cluster(&config, cluster_keys, &http_servers, &mut metadata).await?;
         accept_data(&data, &cluster, &mut rooms_config).await?;
         let turn_tasks = turn.map_or_else(JoinSet::new, |turn| {
             let https = http_servers.https_addresses.first().map(|https| (https.port(), media.plane.common_udp_port()));
             turn.serve(&cluster, &media.plane, urls_by_name(&config, certificates, https), &mut rooms_config)
         });
-        let handle = Arc::clone(&connection.cluster);
+        let handle: Arc<dyn ClusterHandle> = Arc::new(cluster.clone());
         let mut meeting_tasks = JoinSet::new();
+        let mut routes = Routes::default();
 
         let start_tables = |storage: &Arc<starling_storage::Storage>| {
-            meeting_tasks = state.start_meetings(&handle, storage, calls.meetings);
-            state.start_logins(&handle, storage, calls.logins, &mut meeting_tasks);
-            meeting_tasks.spawn(Arc::clone(&state.audit_trail).start(Arc::clone(&handle), storage, calls.audit));
+            state.start_meetings(&handle, storage, &mut routes, &mut meeting_tasks);
+            state.start_logins(&handle, storage, &mut routes, &mut meeting_tasks);
+            meeting_tasks.spawn(Arc::clone(&state.audit_trail).start(Arc::clone(&handle), storage, &mut routes));
         };
 
-        let rooms =
-            Rooms::start_with_tables(rooms_config, media.plane.clone(), media.events, connection, start_tables).await?;
-        state.read_logins().await;
+        let rooms = Rooms::start_with_tables(
+            rooms_config,
+            media.plane.clone(),
+            media.events,
+            Arc::clone(&handle),
+            start_tables,
+        )
+        .await?;
+        rooms.register(&mut routes);
+        Issuer::register(certificate.issuer.clone(), &mut routes);
         if cluster.isolation_at_start().is_some() {
             state.note_lone_start();
         }
@@ -177,24 +186,24 @@ impl Node {
             report,
         );
 
-        state.start_bigbluebutton(
-            rooms.clone(),
-            client,
-            cluster.isolation_at_start(),
-            calls.bigbluebutton,
-            &mut meeting_tasks,
-        );
+        state.start_bigbluebutton(rooms.clone(), client, cluster.isolation_at_start(), &mut routes, &mut meeting_tasks);
 
-        let ingress = RunningIngress::start(&state, rooms.clone(), calls.ingress, rtmp);
-        let telephone = telephone::start(&state, &rooms, sip_ports, calls.telephone, &mut meeting_tasks)?;
-        state.start_eraser(rooms.clone(), calls.erasure, &mut meeting_tasks);
-        state.start_serving(Arc::new(rooms.clone()), cluster.view());
+        let ingress = RunningIngress::start(&state, rooms.clone(), &mut routes, rtmp);
+        let telephone = telephone::start(&state, &rooms, sip_ports, &mut routes, &mut meeting_tasks)?;
+        state.start_eraser(rooms.clone(), &mut routes, &mut meeting_tasks);
+        let self_check =
+            health::start(cluster.clone(), media.plane, rooms.clone(), &mut routes, config.cluster.drain_on_fault);
+
+        let routes = routes.finish()?;
+        let dispatcher = tokio::spawn(inbox.serve(Arc::clone(&routes), cluster.view()));
+        state.read_logins().await;
+        state.start_serving(Arc::new(rooms.clone()), handle, routes);
         inherited_websockets.continue_all(&state);
         state.has_handoff.store(false, Ordering::Release);
 
         let mut tasks = start_tasks(&config, &state, &cluster, &rooms, &ingress, &telephone, metadata.capacity);
-        let may_drain = config.cluster.drain_on_fault;
-        tasks.push(tokio::spawn(health::run(cluster.clone(), media.plane, rooms.clone(), calls.health, may_drain)));
+        tasks.push(dispatcher);
+        tasks.push(tokio::spawn(self_check));
         tasks.push(tokio::spawn(data.keep_recorded(Arc::clone(rooms.objects()))));
 
         let address = AddressWatch::new(cluster.clone());

@@ -10,7 +10,8 @@ use starling_access::derived_keys::derive;
 use starling_certificates::Certificates;
 use starling_cluster::member::MediaAddresses;
 use starling_node::Rooms;
-use starling_telephone::{Inboxes, Provider, Settings, Sockets, Telephone};
+use starling_runtime::service::Routes;
+use starling_telephone::{Provider, Settings, Sockets, Telephone};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::sync::Arc;
 use tokio::task::JoinSet;
@@ -71,7 +72,7 @@ pub(super) fn start(
     state: &Arc<HttpState>,
     rooms: &Rooms,
     sockets: Option<Sockets>,
-    inboxes: Inboxes,
+    routes: &mut Routes,
     tasks: &mut JoinSet<()>,
 ) -> Result<Arc<Telephone>, StartError> {
     let section = &state.telephone_settings;
@@ -86,6 +87,6 @@ pub(super) fn start(
 
     let meetings = Arc::new(DialIn { state: Arc::downgrade(state), rooms: rooms.clone() });
     let service =
-        Telephone::start(rooms.clone(), settings, sockets, meetings, inboxes, tasks).map_err(StartError::Telephone)?;
+        Telephone::start(rooms.clone(), settings, sockets, meetings, routes, tasks).map_err(StartError::Telephone)?;
     Ok(Arc::clone(state.telephone.get_or_init(|| service)))
 }

@@ -32,7 +32,7 @@ const LABELLED: &[(&str, Labels)] = &[
     ("starling_storage_failures_total", &[("operation", &["read", "write", "list", "copy", "delete"])]),
     ("starling_tls_orders_total", &[("result", &["issued", "failed"])]),
 ];
-const CALL_OUTCOMES: &[&str] = &["answered", "not_sent", "timeout", "link_lost", "unreadable"];
+const CALL_OUTCOMES: &[&str] = &["answered", "busy", "not_sent", "timeout", "link_lost", "unreadable"];
 const ABORT_REASONS: &[&str] =
     &["no_such_room", "no_capacity", "target_not_able", "already_moving", "timed_out", "aborted"];
 const PLACEMENT_EVENTS: &[&str] = &[

@@ -12,12 +12,14 @@ use tracing_subscriber::reload::Handle;
 const LIVEKIT_LEVELS: [(&str, &str); 4] =
     [("warning", "warn"), ("dpanic", "error"), ("panic", "error"), ("fatal", "error")];
 /// Crates of a node that write log lines.
-const CRATES: [&str; 23] = [
+const CRATES: [&str; 25] = [
     "starling",
     "starling_agents",
+    "starling_audit",
     "starling_certificates",
     "starling_cluster",
     "starling_egress",
+    "starling_erasure",
     "starling_ingress",
     "starling_telephone",
     "starling_integrations",
@@ -40,16 +42,6 @@ const CRATES: [&str; 23] = [
 /// Crates that a filter for `starling_rooms` covers too, unless it names them.
 const PARTS_OF_ROOMS: [&str; 4] =
     ["starling_room_logic", "starling_revocation", "starling_backhaul", "starling_webhooks"];
-/// Crates and modules that filters of released versions name, each with its present name.
-const FORMER_NAMES: [(&str, &str); 7] = [
-    ("bigbluebutton::supervisor", "bigbluebutton::coordinator"),
-    ("cascade::trunks", "cascade::backhauls"),
-    ("starling_media::ingress", "starling_media::uptrack"),
-    ("starling_media::trunk", "starling_media::backhaul"),
-    ("starling_core", "starling_room_logic"),
-    ("starling_registry", "starling_tables"),
-    ("starling_trunks", "starling_backhaul"),
-];
 
 /// Replaces the filter of the running log; returns whether it did.
 type ReplaceFilter = Box<dyn Fn(EnvFilter) -> bool + Send + Sync>;
@@ -73,7 +65,6 @@ pub struct LevelError {
 /// crates, and write only errors.
 pub fn log_filter(level: &str) -> Result<EnvFilter, LevelError> {
     let failed = || LevelError { level: level.to_owned() };
-    let level = FORMER_NAMES.iter().fold(level.to_owned(), |level, (former, present)| level.replace(former, present));
 
     let mut parts: Vec<String> = Vec::new();
     for part in level.split(',').map(str::trim).filter(|part| !part.is_empty()) {
@@ -202,13 +193,6 @@ mod tests {
     }
 
     #[test]
-    fn filters_of_released_versions_select_the_renamed_code() {
-        let filter = log_filter("starling_core=trace,starling_media::trunk=debug").unwrap().to_string();
-        assert!(filter.contains("starling_room_logic=trace"), "{filter}");
-        assert!(filter.contains("starling_media::backhaul=debug"), "{filter}");
-    }
-
-    #[test]
     fn crates_of_a_node_can_be_selected() {
         let manifest = include_str!("../../Cargo.toml");
         let named = manifest.lines().filter_map(|line| line.strip_suffix(".workspace = true"));
@@ -217,6 +201,7 @@ mod tests {
             "starling-access",
             "starling-actor-types",
             "starling-http-client",
+            "starling-logins",
             "starling-stored-meetings",
         ];
         for name in named.filter(|name| name.starts_with("starling-") && !without_logs.contains(name)) {

@@ -3,10 +3,10 @@
 use crate::assist::AssistCall;
 use crate::assist::job::{Job, Wanted, divisible_composition};
 use crate::cores::Cores;
-use crate::disk_store::{DiskStore, read_part};
+use crate::disk_store::DiskStore;
 use crate::node_calls::call_node;
 use crate::recording::final_status;
-use crate::wire::{EgressAnswer, EgressCall};
+use crate::wire::{Assist, AssistAnswer, FilePart};
 use parking_lot::Mutex;
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
@@ -14,6 +14,7 @@ use starling_recording::compose::is_part_name;
 use starling_rooms::NodeContext;
 use starling_runtime::blob::Blob;
 use starling_runtime::node_calls::{call_all, ids};
+use starling_runtime::service::CallError;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -54,11 +55,11 @@ impl Assistant {
         from: &MemberId,
         id: &str,
         call: AssistCall,
-    ) -> EgressAnswer {
+    ) -> AssistAnswer {
         let answer = match call {
             AssistCall::EncodeEarly { egress } => {
                 let job = self.renew(shared, from, id, &egress, Wanted::Settled);
-                job.map(|job| EgressAnswer::Early(job.early_progress()))
+                job.map(|job| AssistAnswer::Early(job.early_progress()))
             }
             AssistCall::Encode { egress, parts } => {
                 list(self.renew(shared, from, id, &egress, Wanted::Named(parts))).await
@@ -66,7 +67,7 @@ impl Assistant {
             AssistCall::List => list(self.job(id)).await,
             AssistCall::Read { name, from } => read(self.part_path(id, &name), from).await,
         };
-        answer.unwrap_or(EgressAnswer::Nothing)
+        answer.unwrap_or(AssistAnswer::Refused)
     }
 
     /// Sends a request to the assistant of any node.
@@ -76,11 +77,11 @@ impl Assistant {
         node: &MemberId,
         id: &str,
         call: AssistCall,
-    ) -> EgressAnswer {
+    ) -> Result<AssistAnswer, CallError> {
         if *node == shared.me {
-            return self.answer(shared, node, id, call).await;
+            return Ok(self.answer(shared, node, id, call).await);
         }
-        call_node(shared, node, EgressCall::Assist { id: id.into(), call }).await
+        call_node(shared, node, Assist { id: id.into(), call }).await
     }
 
     /// The names of the finished parts on each of `nodes` that assists with a recording, or has done so.
@@ -91,7 +92,7 @@ impl Assistant {
         id: &str,
     ) -> Vec<(MemberId, Vec<String>)> {
         let list = async |node| match self.call(shared, node, id, AssistCall::List).await {
-            EgressAnswer::Parts(names) => Some(names),
+            Ok(AssistAnswer::Parts(names)) => Some(names),
             _ => None,
         };
         call_all(nodes, list).await.answered
@@ -154,13 +155,12 @@ pub(super) fn possible_assistants(shared: &NodeContext) -> Vec<MemberId> {
     ids(view.living().filter(|member| member.metadata.as_ref().is_some_and(|it| it.load.recordings.cores > 0)))
 }
 
-async fn list(job: Option<Arc<Job>>) -> Option<EgressAnswer> {
+async fn list(job: Option<Arc<Job>>) -> Option<AssistAnswer> {
     let job = job?;
-    spawn_blocking(move || EgressAnswer::Parts(job.finished_parts())).await.ok()
+    spawn_blocking(move || AssistAnswer::Parts(job.finished_parts())).await.ok()
 }
 
-async fn read(path: Option<PathBuf>, from: u64) -> Option<EgressAnswer> {
+async fn read(path: Option<PathBuf>, from: u64) -> Option<AssistAnswer> {
     let path = path?;
-    let (bytes, length) = spawn_blocking(move || read_part(&path, from)).await.ok()?.ok()?;
-    Some(EgressAnswer::Part { bytes: bytes.into(), length })
+    spawn_blocking(move || FilePart::read(&path, from)).await.ok()?.map(AssistAnswer::Part)
 }

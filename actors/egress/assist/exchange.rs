@@ -5,7 +5,7 @@ use crate::assist::job::divisible_composition;
 use crate::assist::{AssistCall, Assistant, Candidate, candidates};
 use crate::cores::Rank;
 use crate::fetch_segments::fetch_file;
-use crate::wire::{EgressAnswer, EgressCall};
+use crate::wire::AssistAnswer;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use starling_cluster::member::MemberId;
@@ -150,7 +150,7 @@ impl Exchange {
         let requests: Vec<_> = assignments.by_node.iter().map(|(node, parts)| request(node, parts)).collect();
         for (node, answer) in join_all(requests).await {
             match answer {
-                EgressAnswer::Parts(names) => drop(self.add_finished(node, names)),
+                Ok(AssistAnswer::Parts(names)) => drop(self.add_finished(node, names)),
                 _ => assignments.refuse(node),
             }
         }
@@ -162,8 +162,12 @@ impl Exchange {
             return std::fs::hard_link(self.assistant.part_path(id, name).ok_or(io::ErrorKind::NotFound)?, path);
         }
 
-        let read = |from| EgressCall::Assist { id: id.clone(), call: AssistCall::Read { name: name.into(), from } };
-        let bytes = self.runtime.block_on(fetch_file(&self.shared, node, read, PART_BYTES_MAX))?;
+        let read = |from| async move {
+            let answer =
+                self.assistant.call(&self.shared, node, id, AssistCall::Read { name: name.into(), from }).await?;
+            Ok(if let AssistAnswer::Part(part) = answer { Some(part) } else { None })
+        };
+        let bytes = self.runtime.block_on(fetch_file(read, PART_BYTES_MAX))?;
         let fetched = path.with_extension("fetched");
         std::fs::write(&fetched, bytes)?;
         std::fs::rename(fetched, path)

@@ -26,8 +26,7 @@ use starling_runtime::blob::Blob;
 
 /// A request to an assistant. `egress` is an encoded `lk::EgressInfo`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the documentation of a variant explains its fields")]
-pub enum AssistCall {
+pub(crate) enum AssistCall {
     /// Encode the parts of a running recording once later packets cannot change them.
     EncodeEarly { egress: Blob },
     /// Encode these parts of a recording that has ended, and list the finished ones.
@@ -55,7 +54,7 @@ pub(crate) struct Candidate {
     pub has_idle_core: bool,
 }
 
-/// The nodes that can assist with a recording, this one first. Released nodes publish no cores, and know none of the requests.
+/// The nodes that can assist with a recording, this one first.
 pub(crate) fn candidates(reach: &Reach, id: &str) -> Vec<Candidate> {
     let candidate = |node: MemberId| {
         let metadata = reach.view().alive(&node)?.metadata.as_ref()?;

@@ -27,8 +27,7 @@ async fn last_status(cluster: &dyn ClusterHandle, node: &MemberId, id: &str) -> 
     let call = |call| call_other_node(cluster, node, id, call);
     let mut answer = call(StreamCall::HandOver).await;
     if answer.is_none() {
-        // Released nodes do not answer `HandOver`. A node that was only slow has received it first, and ignores the stop.
-        call(StreamCall::Stop).await;
+        // The node may only be slow.
         answer = call(StreamCall::HandOver).await;
     }
 

@@ -4,7 +4,7 @@ use super::composing_node::{Composer, FINISH_MAX};
 use super::{FeedBuffer, StreamUpdate};
 use crate::message::{EgressEvent, EgressMessage};
 use crate::recorder::RecorderMessage;
-use crate::wire::{EgressAnswer, EgressCall, NodeCall};
+use crate::wire::Stream;
 use parking_lot::Mutex;
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
@@ -117,9 +117,8 @@ impl Link {
                 break;
             }
 
-            // `Start` must not follow a `Continue` that is only slow, because it would take the stream without a handover.
             let needs_handover = !running.is_empty() && has_cuts(&self.egress.borrow());
-            let answer = if needs_handover && self.call(node, StreamCall::CanContinue).await.is_some() {
+            let answer = if needs_handover {
                 let from = running[0].node_id.to_string();
                 let answer = self.call(node, StreamCall::Continue { egress: egress.clone(), from }).await;
                 if answer == Some(StreamAnswer::Running) {
@@ -294,13 +293,10 @@ pub(super) async fn call_other_node(
     id: &str,
     call: StreamCall,
 ) -> Option<StreamAnswer> {
-    let call = NodeCall::Archive { call: EgressCall::Stream { id: id.to_owned(), call } };
+    let request = Stream { id: id.to_owned(), call };
     let mut view = cluster.view();
     tokio::select! {
-        answer = node_calls::call_node(cluster, node, &call, CALL_TIMEOUT) => match answer {
-            Some(EgressAnswer::Stream(answer)) => Some(answer),
-            _ => None,
-        },
+        answer = node_calls::call_node(cluster, node, &request, CALL_TIMEOUT) => answer.ok(),
         true = async { view.wait_for(|view| view.alive(node).is_none()).await.is_ok() } => None,
     }
 }

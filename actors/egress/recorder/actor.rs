@@ -116,7 +116,7 @@ impl Actor for RecorderActor {
                 recorder.apply(changes);
                 if recorder.language != roster.language {
                     recorder.language.clone_from(&roster.language);
-                    // Released nodes could not read it in the feed of a stream.
+                    // Only the log needs it, not a live stream.
                     recorder.write_event(&Event::Language { language: roster.language.clone() });
                 }
             }

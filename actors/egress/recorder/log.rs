@@ -1,7 +1,7 @@
 //! A recorder's log, in a folder of this node or on another node.
 
-use crate::node_calls::call_node;
-use crate::wire::{EgressAnswer, EgressCall, PART_BYTES_MAX};
+use crate::node_calls::confirms;
+use crate::wire::{AppendFile, PART_BYTES_MAX};
 use starling_cluster::member::MemberId;
 use starling_recording::log::{Epoch, LogFolder, LogWriter, SegmentName, Step};
 use starling_rooms::NodeContext;
@@ -91,8 +91,8 @@ impl RemoteLog {
                         let id = self.id.clone();
                         let name = name.to_string();
                         let from = *length;
-                        let append = EgressCall::AppendFile { id, name, from, bytes: part.to_vec().into() };
-                        if call_node(&self.shared, &self.to, append).await != EgressAnswer::Done {
+                        let append = AppendFile { id, name, from, bytes: part.to_vec().into() };
+                        if !confirms(&self.shared, &self.to, append).await {
                             return Err(LogError::Refused(self.to.clone()));
                         }
                         *length += part.len() as u64;

@@ -5,8 +5,8 @@ use super::endpoint::Endpoint;
 use super::job;
 use crate::disk_store::DiskStore;
 use crate::live::transcoders;
-use crate::node_calls::call_node;
-use crate::wire::{EgressAnswer, EgressCall};
+use crate::node_calls::confirms;
+use crate::wire::IsTranscribing;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
@@ -165,7 +165,6 @@ async fn check_workers(shared: &NodeContext, pending: &mut BTreeMap<String, Pend
 }
 
 async fn find_worker(shared: &NodeContext, id: &str, among: &[MemberId]) -> Option<MemberId> {
-    let call = EgressCall::Transcribes { id: id.into() };
-    let answers = call_all(among, |node| call_node(shared, node, call.clone()).map(Some)).await.answered;
-    answers.into_iter().find(|(_, answer)| *answer == EgressAnswer::Done).map(|(worker, _)| worker)
+    let answers = call_all(among, |node| confirms(shared, node, IsTranscribing { id: id.into() }).map(Some)).await;
+    answers.answered.into_iter().find(|(_, has_job)| *has_job).map(|(worker, _)| worker)
 }

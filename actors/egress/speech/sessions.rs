@@ -19,7 +19,7 @@ const REQUEST_LIMIT: Duration = Duration::from_secs(15);
 
 /// The sound of a room since the last feed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CaptionFeed {
+pub(crate) struct CaptionFeed {
     /// Random for each run of a tap.
     pub(crate) session: u64,
     pub(crate) language: String,
@@ -28,7 +28,7 @@ pub struct CaptionFeed {
 
 /// The results since the last feed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CaptionResults {
+pub(crate) struct CaptionResults {
     /// Each with the sid of its track.
     pub(crate) texts: Vec<(String, String)>,
     /// Whether the latest speech got no text because of a failure.

@@ -5,7 +5,6 @@ use super::sessions::{CaptionFeed, CaptionResults, CaptionSessions};
 use super::wanted::Wanted;
 use crate::live::transcoders;
 use crate::recorder::{Peer, RecorderState};
-use crate::wire::{EgressAnswer, EgressCall, NodeCall};
 use starling_cluster::member::MemberId;
 use starling_jobs::policy::TRANSCODING;
 use starling_media::codec::ExtensionIds;
@@ -118,11 +117,7 @@ impl Tap {
         if *node == self.shared.me {
             return self.sessions.feed(feed);
         }
-        let call = NodeCall::Archive { call: EgressCall::Captions(feed) };
-        match node_calls::call_node(&*self.shared.cluster, node, &call, CALL_TIMEOUT).await? {
-            EgressAnswer::Captions(results) => Some(results),
-            _ => None,
-        }
+        node_calls::call_node(&*self.shared.cluster, node, &feed, CALL_TIMEOUT).await.ok()?
     }
 
     fn report(&self, event: CaptionEvent) {

@@ -22,7 +22,6 @@ mod table;
 mod whep;
 mod whip;
 
-pub use calls::divert_calls;
 pub use error::IngressError;
 pub use reservations::Reservations;
 pub use service::Ingress;

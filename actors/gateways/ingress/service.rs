@@ -1,13 +1,12 @@
 //! The ingress service of a node: LiveKit's API, and the tasks that keep the table.
 
-use crate::calls::Call;
+use crate::calls::{HasSession, StopSession};
 use crate::error::IngressError;
 use crate::request;
 use crate::reservations::Reservations;
 use crate::running::{End, NODE_STOPPED};
 use crate::table::{Entry, Table};
 use parking_lot::Mutex;
-use starling_cluster::messaging::Unreadable;
 use starling_jobs::Jobs;
 use starling_jobs::policy::INGRESSES;
 use starling_node::{ParticipantKey, Rooms};
@@ -17,11 +16,11 @@ use starling_protocol::{Realm, RoomName};
 use starling_room_logic::PendingWebhook;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
+use starling_runtime::clock;
 use starling_runtime::ids::Ids;
-use starling_runtime::node_calls::{answer, call_all, other_nodes};
-use starling_runtime::{clock, encoding};
+use starling_runtime::service::Routes;
 use starling_tables::ExportedTable;
-use starling_tables::{Calls, Registry, Table as _, next_version};
+use starling_tables::{Registry, Table as _, next_version};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,7 +40,7 @@ const CLOSING_TIME: Duration = Duration::from_millis(300);
 #[derive(Debug)]
 pub struct Ingress {
     pub(crate) rooms: Rooms,
-    pub(crate) registry: Registry<Table>,
+    pub(crate) registry: Arc<Registry<Table>>,
     /// WHIP and WHEP sessions, each of which ends when its sender is dropped.
     pub(crate) resources: Mutex<BTreeMap<String, oneshot::Sender<End>>>,
     /// The participants whose signalling this service does.
@@ -53,11 +52,11 @@ pub struct Ingress {
 impl Ingress {
     /// The table, for backups.
     pub fn table(&self) -> &dyn ExportedTable {
-        &self.registry
+        &*self.registry
     }
 
     /// Starts the service, whose tasks run as long as `tasks`.
-    pub fn start(rooms: Rooms, calls: Calls, tasks: &mut JoinSet<()>) -> Arc<Self> {
+    pub fn start(rooms: Rooms, routes: &mut Routes, tasks: &mut JoinSet<()>) -> Arc<Self> {
         let registry = Registry::new(Arc::clone(&rooms.context().cluster), &rooms.context().storage);
         let this = Arc::new(Self {
             rooms,
@@ -66,7 +65,7 @@ impl Ingress {
             sessions: Mutex::default(),
             reservations: Arc::default(),
         });
-        tasks.spawn(Arc::clone(&this).answer_calls(calls));
+        this.register(routes);
         tasks.spawn(Arc::clone(&this).keep_table());
         tasks.spawn(Arc::clone(&this).watch_senders());
 
@@ -85,20 +84,6 @@ impl Ingress {
         if had_relays || !sessions.is_empty() {
             sessions.into_values().for_each(|stop| drop(stop.send(End::Failed(NODE_STOPPED.into()))));
             sleep(CLOSING_TIME).await;
-        }
-    }
-
-    async fn answer_calls(self: Arc<Self>, mut calls: Calls) {
-        while let Some(message) = calls.recv().await {
-            let has_session = match encoding::decode(&message.body) {
-                Ok(Call::Stop { resource }) => self.resources.lock().remove(&resource).is_some(),
-                Ok(Call::Has { resource }) => self.resources.lock().contains_key(&resource),
-                Err(_) => {
-                    self.registry.serve(message);
-                    continue;
-                }
-            };
-            answer(message.reply, encoding::encode(&has_session).map_err(|it| Unreadable { why: it.to_string() }));
         }
     }
 
@@ -225,7 +210,7 @@ impl Ingress {
     /// [`Unavailable`] if a node that may have it does not answer.
     pub async fn stop(&self, resource: &str) -> Result<bool, Unavailable> {
         let was_here = self.resources.lock().remove(resource).is_some();
-        Ok(was_here || self.any_other_node(&Call::Stop { resource: resource.to_owned() }).await?)
+        Ok(was_here || self.any_other_node(&StopSession { resource: resource.to_owned() }).await?)
     }
 
     /// Whether any node has this WHIP or WHEP session.
@@ -234,15 +219,7 @@ impl Ingress {
     /// [`Unavailable`] if a node that may have it does not answer.
     pub async fn has_session(&self, resource: &str) -> Result<bool, Unavailable> {
         let is_here = self.resources.lock().contains_key(resource);
-        Ok(is_here || self.any_other_node(&Call::Has { resource: resource.to_owned() }).await?)
-    }
-
-    /// Whether another node answers the call with yes.
-    async fn any_other_node(&self, call: &Call) -> Result<bool, Unavailable> {
-        let others = other_nodes(&*self.rooms.context().cluster);
-        let answers = call_all(&others, |other| call.send(&*self.rooms.context().cluster, other)).await;
-        let is_yes = answers.answered.iter().any(|(_, is_yes)| *is_yes);
-        if is_yes || answers.silent.is_empty() { Ok(is_yes) } else { Err(Unavailable::new("a node does not answer")) }
+        Ok(is_here || self.any_other_node(&HasSession { resource: resource.to_owned() }).await?)
     }
 
     /// Sends a webhook without the stream key.

@@ -26,7 +26,6 @@ pub use call_table::{CallStage, CallSummary};
 pub use error::TelephoneError;
 pub use gateway::{GatewayStatus, RegistrationStatus, Sockets};
 pub use meetings::Meetings;
-pub use node_calls::{Inboxes, divert_calls};
 pub use routing::Routing;
 pub use service::Telephone;
 pub use settings::{Provider, Settings};

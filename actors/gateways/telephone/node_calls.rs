@@ -1,23 +1,20 @@
 //! Requests to the node that has a SIP port or a call. They are JSON, like the entries that they carry.
 
 use crate::call::message::{Input, Transfer};
-use crate::call_table::{CallEntry, CallTable};
+use crate::call_table::CallEntry;
 use crate::dial_plan::DialPlan;
 use crate::error::{Result, TelephoneError};
 use crate::gateway::GatewayStatus;
-use crate::routing::table::RoutingTable;
 use crate::service::Telephone;
 use crate::shared::Shared;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::{CallError, IncomingMessage, MessageHandler, Topic, Unreadable};
-use starling_runtime::node_calls::answer;
-use starling_tables::{Calls, Table as _};
-use std::sync::Arc;
+use starling_runtime::node_calls::call_node;
+use starling_runtime::requests;
+use starling_runtime::service::{CallRejection, Handler, Service, Topic};
 use std::time::Duration;
-use tokio::task::JoinSet;
 
-const TOPIC: Topic = Topic(0x1202);
+const TELEPHONE: Service = Service::new("telephone", Topic(0x1202)).in_json();
 /// Longer than a name lookup, and than the trial of a successor.
 const TIMEOUT: Duration = Duration::from_secs(8);
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -31,47 +28,38 @@ pub(crate) enum Request {
     },
     Adopt(Box<CallEntry>),
     Status,
-    /// The sender has removed its registration at the provider with this name. Released nodes cannot read it.
+    /// The sender has removed its registration at the provider with this name.
     Unregistered(String),
 }
 
-/// Calls of other nodes about the two tables, and their requests.
-#[derive(Debug)]
-pub struct Inboxes(Calls, Calls, Calls);
-
-/// Takes the calls for this service out of the messages of other nodes.
-#[must_use]
-pub fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Inboxes) {
-    let (rest, routing) = starling_tables::divert_calls(RoutingTable::TOPIC, rest);
-    let (rest, calls) = starling_tables::divert_calls(CallTable::TOPIC, rest);
-    let (rest, requests) = starling_tables::divert_calls(TOPIC, rest);
-    (rest, Inboxes(routing, calls, requests))
+requests! {
+    TELEPHONE;
+    Request() -> Result<GatewayStatus>;
 }
 
 impl Shared {
-    /// Sends [`Request::Unregistered`]. Returns whether it has arrived, also at a node that cannot read it.
+    /// Sends [`Request::Unregistered`]. Returns whether it has arrived.
     pub(crate) async fn report_unregistered(&self, node: &MemberId, provider: &str) -> bool {
-        let Ok(body) = serde_json::to_vec(&Request::Unregistered(provider.into())) else { return false };
-        let answer = self.rooms.context().cluster.call(node, TOPIC, body.into(), STATUS_TIMEOUT).await;
-        matches!(answer, Ok(_) | Err(CallError::Unreadable { .. }))
+        let request = Request::Unregistered(provider.into());
+        call_node(&*self.rooms.context().cluster, node, &request, STATUS_TIMEOUT).await.is_ok()
     }
 
     /// Asks another node. Every answer has its status.
     pub(crate) async fn ask(&self, node: &MemberId, request: &Request) -> Result<GatewayStatus> {
-        let silent = |error: &dyn std::fmt::Display| {
-            TelephoneError::Unavailable(format!("node {} does not answer: {error}", node.node_id))
-        };
-        let body = serde_json::to_vec(request).map_err(|error| silent(&error))?;
         let timeout = if matches!(request, Request::Status) { STATUS_TIMEOUT } else { TIMEOUT };
+        let answer = call_node(&*self.rooms.context().cluster, node, request, timeout).await;
+        answer
+            .map_err(|error| TelephoneError::Unavailable(format!("node {} does not answer: {error}", node.node_id)))?
+    }
+}
 
-        let answer = self
-            .rooms
-            .context()
-            .cluster
-            .call(node, TOPIC, body.into(), timeout)
-            .await
-            .map_err(|error| silent(&error))?;
-        serde_json::from_slice(&answer).map_err(|error| silent(&error))?
+impl Handler<Request> for Telephone {
+    async fn handle(
+        &self,
+        _: &MemberId,
+        request: Request,
+    ) -> std::result::Result<Result<GatewayStatus>, CallRejection> {
+        Ok(self.perform(request).await)
     }
 }
 
@@ -97,26 +85,5 @@ impl Telephone {
         }
 
         Ok(gateway.status())
-    }
-
-    pub(crate) async fn serve(self: Arc<Self>, mut inboxes: Inboxes) {
-        let mut running = JoinSet::new();
-        loop {
-            tokio::select! {
-                Some(call) = inboxes.0.recv() => self.shared.routing.registry.serve(call),
-                Some(call) = inboxes.1.recv() => self.shared.calls.serve(call),
-                Some(request) = inboxes.2.recv() => drop(running.spawn(Arc::clone(&self).answer(request))),
-                Some(_) = running.join_next() => {}
-                else => break,
-            }
-        }
-    }
-
-    async fn answer(self: Arc<Self>, IncomingMessage { body, reply, .. }: IncomingMessage) {
-        let result = async { serde_json::to_vec(&self.perform(serde_json::from_slice(&body)?).await) }.await;
-        answer(
-            reply,
-            result.map(Into::into).map_err(|_| Unreadable { why: "unknown request about telephone calls".into() }),
-        );
     }
 }

@@ -4,7 +4,7 @@ use crate::call::message::Input;
 use crate::call_table::{CallStage, CallSummary};
 use crate::gateway::{Gateway, GatewayStatus, Sockets};
 use crate::meetings::Meetings;
-use crate::node_calls::{Inboxes, Request};
+use crate::node_calls::Request;
 use crate::routing::Routing;
 use crate::settings::Settings;
 use crate::shared::Shared;
@@ -16,6 +16,7 @@ use starling_node::{ParticipantKey, Rooms};
 use starling_protocol::RoomName;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::{Answers, call_all};
+use starling_runtime::service::Routes;
 use starling_tables::{Registry, Table as _};
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,7 +46,7 @@ impl Telephone {
         settings: Settings,
         sockets: Option<Sockets>,
         meetings: Arc<dyn Meetings>,
-        inboxes: Inboxes,
+        routes: &mut Routes,
         tasks: &mut JoinSet<()>,
     ) -> std::io::Result<Arc<Self>> {
         let context = Arc::clone(rooms.context());
@@ -61,7 +62,9 @@ impl Telephone {
         };
         let service = Arc::new(Self { gateway: sockets.map(start).transpose()?, shared: Arc::clone(&shared) });
 
-        tasks.spawn(Arc::clone(&service).serve(inboxes));
+        shared.routing.registry.register(routes);
+        shared.calls.register(routes);
+        routes.add::<Request>(&service);
         tasks.spawn(async move {
             let _runtimes = runtimes;
             tokio::join!(shared.routing.registry.run(), shared.calls.run());

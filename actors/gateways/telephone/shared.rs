@@ -16,7 +16,7 @@ pub(crate) struct Shared {
     pub(crate) me: MemberId,
     pub(crate) rooms: Rooms,
     pub(crate) routing: Routing,
-    pub(crate) calls: Registry<CallTable>,
+    pub(crate) calls: Arc<Registry<CallTable>>,
     /// The threads of the control plane.
     pub(crate) control: Handle,
     pub(crate) counting: Mutex<()>,

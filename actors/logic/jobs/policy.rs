@@ -76,13 +76,8 @@ pub const MEETINGS: Policy =
     Policy { order: Order::Sha256, moves_in_drain: false, minority_wait: Duration::ZERO, ..USUAL };
 
 /// Undelivered webhook events.
-pub const WEBHOOKS: Policy = Policy {
-    is_able: |node| node.has_catalog,
-    order: Order::OldestProcess,
-    moves_in_drain: false,
-    retry: Duration::ZERO,
-    ..USUAL
-};
+pub const WEBHOOKS: Policy =
+    Policy { order: Order::OldestProcess, moves_in_drain: false, retry: Duration::ZERO, ..USUAL };
 
 /// The senders of ingresses. Their connections end with their node, so a successor only records and announces the end.
 pub const INGRESSES: Policy = Policy {

@@ -1,13 +1,11 @@
 //! Rooms of the whole cluster, collected from all living members in pages.
 
-use crate::relay::wire;
-use crate::relay::wire::{Call, HeldQuery, RoomsPage};
+use crate::relay::wire::{HeldQuery, ListRooms, RoomsPage};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
 use starling_protocol::RoomName;
 use starling_room_logic::{HeldRoom, Holdings, RoomSnapshot, RoomsSnapshot};
-use starling_runtime::encoding;
-use starling_runtime::node_calls::{call_all, other_nodes};
+use starling_runtime::node_calls::{call_all, call_node, other_nodes};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -63,20 +61,15 @@ pub(crate) async fn held_rooms(
     member: &MemberId,
     name: Option<RoomName>,
 ) -> Option<Holdings> {
-    let RoomsPage { rooms, held, has_recent_loss, .. } = all_pages(cluster, member, Some(HeldQuery { name })).await?;
-    // Nodes of earlier versions list their running rooms.
-    let running = rooms.into_iter().map(|room| HeldRoom { name: room.name, ..HeldRoom::default() });
-    Some(Holdings { rooms: running.chain(held).collect(), has_recent_loss })
+    let RoomsPage { held, has_recent_loss, .. } = all_pages(cluster, member, Some(HeldQuery { name })).await?;
+    Some(Holdings { rooms: held, has_recent_loss })
 }
 
 async fn all_pages(cluster: &dyn ClusterHandle, member: &MemberId, held: Option<HeldQuery>) -> Option<RoomsPage> {
     let mut all = RoomsPage::default();
     for _ in 0..PAGES_MAX {
-        let body = encoding::encode(&Call::Rooms { after: all.next.take(), held: held.clone() }).ok()?;
-        let answer = cluster.call(member, wire::RELAY, body, ROOMS_PAGE_TIMEOUT).await;
-        let answer =
-            answer.inspect_err(|error| tracing::debug!(%member, %error, "cannot read the rooms of a node")).ok()?;
-        let page: RoomsPage = encoding::decode(&answer).ok()?;
+        let request = ListRooms { after: all.next.take(), held: held.clone() };
+        let page = call_node(cluster, member, &request, ROOMS_PAGE_TIMEOUT).await.ok()?;
         all.rooms.extend(page.rooms);
         all.held.extend(page.held);
         all.next = page.next;

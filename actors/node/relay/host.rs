@@ -4,27 +4,19 @@ use crate::joins::OpenError;
 use crate::relay::join_route::RetryReason;
 use crate::relay::pump::{PumpEnd, QueueItem, pump};
 use crate::relay::session_table::Arrival;
-use crate::relay::wire::{Cast, HostCloseReason, OpenAnswer};
-use crate::relay::wire_join::WireJoin;
+use crate::relay::wire::{Attach, Cast, HostCloseReason, Open, OpenAnswer};
 use crate::relay::{HostKey, Relay, Served};
 use crate::rooms::Rooms;
 use starling_cluster::member::MemberId;
-use starling_placement::{Epoch, Located};
-use starling_protocol::RoomName;
+use starling_placement::Located;
 use starling_protocol::livekit as lk;
-use starling_room_logic::{JoinError, Routing};
+use starling_room_logic::JoinError;
 use starling_rooms::{Opened, Session, SessionOutput};
 use starling_runtime::blob::Blob;
 use std::sync::Arc;
 
-/// Serves [`Call::Open`](crate::relay::wire::Call::Open).
-pub(crate) async fn open(
-    rooms: &Rooms,
-    (entry, session): HostKey,
-    epoch: Epoch,
-    join: &WireJoin,
-    routing: Option<Routing>,
-) -> OpenAnswer {
+/// Opens a session for a WebSocket at the node `entry`.
+pub(crate) async fn open(rooms: &Rooms, entry: MemberId, Open { session, epoch, join, routing }: Open) -> OpenAnswer {
     let mut join = match join.decode() {
         Ok(join) => join,
         Err(error) => {
@@ -42,17 +34,8 @@ pub(crate) async fn open(
         });
     }
 
-    let follows_tickets = routing.is_some();
-    join.routing = routing.unwrap_or_default();
-    let result = match rooms.open_session(&join, Some(epoch), key.0.node_id.clone()).await {
-        // This node relays the session once more.
-        Ok(opened) if !follows_tickets => {
-            rooms.follow_ticket(&join, opened).await.map(Opened::Session).map_err(OpenError::Join)
-        }
-        result => result,
-    };
-
-    match result {
+    join.routing = routing;
+    match rooms.open_session(&join, Some(epoch), key.0.node_id.clone()).await {
         Ok(Opened::Session(session)) => admit(relay, key, session),
         Ok(Opened::Subroom(ticket)) => {
             relay.close_at_host(&key);
@@ -71,14 +54,11 @@ pub(crate) async fn open(
     }
 }
 
-/// Serves [`Call::Attach`](crate::relay::wire::Call::Attach).
+/// Attaches a WebSocket at the node `entry` to a session.
 pub(crate) async fn attach(
     rooms: &Rooms,
     entry: MemberId,
-    session: u64,
-    room: &RoomName,
-    sid: &str,
-    ticket: u64,
+    Attach { session, room, sid, ticket }: Attach,
 ) -> OpenAnswer {
     let relay = &rooms.relay;
     let key = (entry, session);
@@ -86,7 +66,7 @@ pub(crate) async fn attach(
         return OpenAnswer::NotHere;
     }
 
-    match rooms.attach_websocket(room, sid, ticket, key.0.node_id.clone()).await {
+    match rooms.attach_websocket(&room, &sid, ticket, key.0.node_id.clone()).await {
         Some(session) => admit(relay, key, session),
         None => {
             relay.close_at_host(&key);

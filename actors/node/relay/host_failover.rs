@@ -1,14 +1,15 @@
 //! Failover of clients with a WebSocket at this node and a room on a host that is lost. If the standby continues their
 //! WebRTC connections from a checkpoint, only the WebSocket has to be attached to the session there.
 
-use crate::relay::signal_node::ask;
-use crate::relay::wire::Call;
+use crate::relay::signal_node::RELAY_OPEN_TIMEOUT;
+use crate::relay::wire::FindSuccessor;
 use crate::relay::{Client, ResumeReason};
 use crate::rooms::Rooms;
 use starling_cluster::member::MemberId;
 use starling_protocol::RoomName;
 use starling_rooms::{SessionOutput, SuccessorAnswer};
 use starling_runtime::clock;
+use starling_runtime::node_calls::call_any_node;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -77,15 +78,14 @@ async fn await_session(
             *host = rooms.locate_without(&client.room, lost).await.map(|located| located.host);
         }
 
-        let room = client.room.clone();
-        let sid = client.sid.clone();
+        let request = FindSuccessor { room: client.room.clone(), sid: client.sid.clone() };
         let answer = match host {
             None => SuccessorAnswer::Wait,
             // Only the link is lost; the host still has the room.
             Some(host) if host == lost => SuccessorAnswer::Nowhere,
-            Some(host) if *host == rooms.context().me => rooms.find_successor(&room, sid).await,
             Some(host) => {
-                ask(&rooms.relay, host, &Call::Successor { room, sid }).await.unwrap_or(SuccessorAnswer::Wait)
+                let answer = call_any_node(&*rooms.relay.cluster, rooms, host, request, RELAY_OPEN_TIMEOUT).await;
+                answer.unwrap_or(SuccessorAnswer::Wait)
             }
         };
         if !matches!(answer, SuccessorAnswer::Wait) {

@@ -2,32 +2,30 @@
 //! media flow directly between the client and the host.
 //!
 //! The *signal node* has the WebSocket, the *host* has the room. `join_route` chooses the node that a join tries next;
-//! `session_table`, `retry_queue`, `frame_batcher` and `silent_hosts` are pure state; `signal_node`, `host` and
-//! `dispatch` perform IO.
+//! `session_table`, `retry_queue`, `frame_batcher` and `silent_hosts` are pure state; `signal_node`, `host`, `serve` and
+//! `watch` perform IO.
 
 pub(crate) mod cluster_rooms;
-pub(crate) mod dispatch;
 pub(crate) mod frame_batcher;
 pub(crate) mod host;
 pub(crate) mod host_failover;
 pub(crate) mod isolation;
 pub(crate) mod join_route;
-pub(crate) mod node_call;
-pub(crate) mod operator_call;
 pub(crate) mod pump;
 #[cfg(test)]
 mod released_tests;
 pub(crate) mod retry_queue;
 pub(crate) mod room_call;
+pub(crate) mod serve;
 pub(crate) mod session_table;
 pub(crate) mod signal_node;
 pub(crate) mod silent_hosts;
+pub(crate) mod watch;
 pub(crate) mod wire;
 pub(crate) mod wire_join;
 
 pub(crate) use cluster_rooms::{cluster_rooms, held_rooms};
 pub(crate) use join_route::{JoinRoute, JoinStep, RetryReason};
-pub(crate) use node_call::call_node;
 pub(crate) use room_call::send_attempt;
 pub(crate) use signal_node::{attach_remote, join_remote, validate_remote};
 
@@ -61,7 +59,7 @@ pub(crate) struct Relay {
     cluster: Arc<dyn ClusterHandle>,
     session_numbers: AtomicU64,
     tables: Mutex<Tables>,
-    /// Wakes the dispatcher when `retries` has a new deadline.
+    /// Wakes [`watch::run`] when `retries` has a new deadline.
     retry_added: Notify,
 }
 
@@ -175,7 +173,7 @@ impl Relay {
 
     fn cast(&self, to: &MemberId, cast: &Cast) -> Result<(), CastError> {
         match encoding::encode(cast) {
-            Ok(body) => self.cluster.cast(to, wire::RELAY, Urgency::Needed, body),
+            Ok(body) => self.cluster.cast(to, wire::SESSIONS.topic, Urgency::Needed, body),
             Err(error) => {
                 tracing::warn!(%error, "cannot encode a relay message");
                 Err(CastError::TooLarge { bytes: usize::MAX, limit: starling_cluster::limits::BODY_BYTES_MAX })

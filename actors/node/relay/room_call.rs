@@ -1,64 +1,43 @@
 //! One attempt to deliver a call of the server API to a room on another node.
 
+use crate::relay::Relay;
 use crate::relay::silent_hosts::{SILENCE_REPORT_DELAY, silent_link_delay};
-use crate::relay::wire::Call;
-use crate::relay::{Relay, wire};
+use crate::relay::wire::CallRoom;
 use starling_cluster::View;
 use starling_cluster::member::{LinkState, MemberId};
-use starling_cluster::messaging::{CallError, CastError};
-use starling_meeting::{MeetingError, Reply};
+use starling_cluster::messaging::CallError;
 use starling_protocol::RoomName;
-use starling_room_logic::{Attempt, CallEvent, RoomAnswer, RoomCall};
-use starling_rooms::OVERLOADED;
+use starling_room_logic::{Attempt, CallEvent, RoomCall};
 use starling_runtime::calls::REQUEST_WAIT_MAX;
-use starling_runtime::encoding::{decode, encode};
+use starling_runtime::node_calls::call_node;
 use std::sync::Arc;
 use tokio::time::timeout;
-
-/// The words with which the first release refuses all requests of meetings. Later ones answer that they have no such method.
-const WITHOUT_MEETINGS: &str = "unknown variant `Meeting`";
 
 /// Sends a call, and waits for the reply as long as the link to the host works.
 ///
 /// # Errors
-/// The reason why the host cannot read the call, or this node the reply.
+/// [`CallError`] if another attempt would fail in the same way.
 pub(crate) async fn send_attempt(
     relay: &Relay,
     host: &MemberId,
     room: &RoomName,
     call: RoomCall,
     attempt: Attempt,
-) -> Result<CallEvent, String> {
-    let room = room.to_owned();
+) -> Result<CallEvent, CallError> {
     let limit = REQUEST_WAIT_MAX + call.duration();
-    let call = match attempt.repeats_after_ms {
-        Some(_) if !call.is_idempotent() => Call::RepeatRoom { room, call, attempt },
-        _ => Call::Room { room, call, attempt: Some(attempt) },
-    };
-    let body = encode(&call).map_err(|error| error.to_string())?;
-
+    let request = CallRoom { room: room.to_owned(), call, attempt };
     let reply = tokio::select! {
         biased;
-        reply = relay.cluster.call(host, wire::RELAY, body, limit) => reply,
+        reply = call_node(&*relay.cluster, host, &request, limit) => reply,
         () = silence(relay, host) => return Ok(CallEvent::Unreachable { was_sent: true }),
     };
 
     match reply {
-        Ok(body) => decode(&body)
-            .map(CallEvent::Replied)
-            .or_else(|_| decode(&body).map(CallEvent::OlderHostAnswered))
-            .map_err(|error| error.to_string()),
-        Err(CallError::Cast(CastError::Congested(_))) => Ok(CallEvent::Congested),
-        Err(CallError::Unreadable { why, .. }) if why == OVERLOADED => Ok(CallEvent::Congested),
-        Err(CallError::Unreadable { why, .. }) if why.contains(WITHOUT_MEETINGS) => {
-            let error = MeetingError::UnknownMethod("the room's node is too old for this request".into());
-            Ok(CallEvent::OlderHostAnswered(RoomAnswer::Meeting(Reply::refusal(error))))
-        }
-        Err(CallError::Cast(CastError::NoLink(_))) => Ok(CallEvent::Unreachable { was_sent: false }),
-        Err(CallError::Timeout { .. } | CallError::LinkLost(_)) => Ok(CallEvent::Unreachable { was_sent: true }),
-        Err(error @ (CallError::Cast(CastError::TooLarge { .. }) | CallError::Unreadable { .. })) => {
-            Err(error.to_string())
-        }
+        Ok(reply) => Ok(CallEvent::Replied(reply)),
+        Err(CallError::Busy(_)) => Ok(CallEvent::Congested),
+        Err(CallError::Unreachable { was_sent, .. }) => Ok(CallEvent::Unreachable { was_sent }),
+        Err(CallError::TimedOut { .. }) => Ok(CallEvent::Unreachable { was_sent: true }),
+        Err(error @ (CallError::TooLarge { .. } | CallError::Unsupported { .. })) => Err(error),
     }
 }
 

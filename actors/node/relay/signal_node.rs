@@ -4,10 +4,9 @@ use crate::joins::OpenError;
 use crate::relay::join_route::RetryReason;
 use crate::relay::pump::{PumpEnd, QueueItem, pump};
 use crate::relay::session_table::Arrival;
-use crate::relay::wire::{Call, Cast, OpenAnswer};
+use crate::relay::wire::{Attach, Cast, Open, OpenAnswer, Validate};
 use crate::relay::wire_join::WireJoin;
-use crate::relay::{Client, Relay, wire};
-use serde::de::DeserializeOwned;
+use crate::relay::{Client, Relay};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CallError, CastError};
 use starling_placement::Located;
@@ -20,7 +19,8 @@ use starling_rooms::{
     Opened, SESSION_REQUESTS_MAX, SESSION_RESPONSES_MAX, Session, SessionInput, SessionOutput, Successor,
 };
 use starling_runtime::blob::Blob;
-use starling_runtime::encoding;
+use starling_runtime::node_calls::call_node;
+use starling_runtime::service::Request;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -51,9 +51,8 @@ pub(crate) async fn join_remote(
     let (output, responses) = mpsc::channel(SESSION_RESPONSES_MAX);
     let session = relay.next_session();
     let opened = OpenedSession::new(relay, session, &located.host, client(output))?;
-    let call = Call::Open { session, epoch: located.epoch.clone(), join: wire, routing: Some(join.routing.clone()) };
-    let answer: OpenAnswer = ask(relay, &located.host, &call).await?;
-    match answer {
+    let request = Open { session, epoch: located.epoch.clone(), join: wire, routing: join.routing.clone() };
+    match ask(relay, &located.host, &request).await? {
         OpenAnswer::Opened { first, serves } => {
             let first = EncodedResponse(first.bytes());
             opened.store_sid(&first);
@@ -95,7 +94,7 @@ pub(crate) async fn attach_remote(relay: &Arc<Relay>, successor: &Successor) -> 
     };
 
     let opened = OpenedSession::new(relay, session, &host, client)?;
-    let answer: OpenAnswer = ask(relay, &host, &Call::Attach { session, room: room.clone(), sid, ticket }).await?;
+    let answer = ask(relay, &host, &Attach { session, room: room.clone(), sid, ticket }).await?;
     let OpenAnswer::Opened { first, serves: true } = answer else { return Err(OpenError::Retry(RetryReason::NotHere)) };
     let first = EncodedResponse(first.bytes());
     Ok(Session { first, requests: opened.forward_requests(host, &room), responses })
@@ -107,22 +106,16 @@ pub(crate) async fn attach_remote(relay: &Arc<Relay>, successor: &Successor) -> 
 /// [`OpenError`] if the host would refuse the join, or does not answer.
 pub(crate) async fn validate_remote(relay: &Relay, host: &MemberId, join: &Join) -> Result<(), OpenError> {
     let join = WireJoin::new(join).map_err(|error| unavailable(error.to_string()))?;
-    let answer: Result<(), JoinError> = ask(relay, host, &Call::Validate { join }).await?;
-    answer.map_err(OpenError::Join)
+    ask(relay, host, &Validate { join }).await?.map_err(OpenError::Join)
 }
 
 /// Calls another node. [`OpenError::Retry`] means that another node may be able to answer.
-pub(crate) async fn ask<T: DeserializeOwned>(relay: &Relay, host: &MemberId, call: &Call) -> Result<T, OpenError> {
-    let body = encoding::encode(call).map_err(|error| unavailable(error.to_string()))?;
-    let answer = relay.cluster.call(host, wire::RELAY, body, RELAY_OPEN_TIMEOUT).await;
-    let answer = answer.map_err(|error| match error {
-        CallError::Cast(CastError::Congested(_)) => OpenError::Retry(RetryReason::Congested),
-        CallError::Cast(CastError::NoLink(_)) | CallError::Timeout { .. } | CallError::LinkLost(_) => {
-            OpenError::Retry(RetryReason::Unreachable)
-        }
-        CallError::Cast(CastError::TooLarge { .. }) | CallError::Unreadable { .. } => unavailable(error.to_string()),
-    })?;
-    encoding::decode(&answer).map_err(|error| unavailable(error.to_string()))
+async fn ask<R: Request>(relay: &Relay, host: &MemberId, request: &R) -> Result<R::Answer, OpenError> {
+    call_node(&*relay.cluster, host, request, RELAY_OPEN_TIMEOUT).await.map_err(|error| match error {
+        CallError::Busy(_) => OpenError::Retry(RetryReason::Congested),
+        CallError::Unreachable { .. } | CallError::TimedOut { .. } => OpenError::Retry(RetryReason::Unreachable),
+        CallError::TooLarge { .. } | CallError::Unsupported { .. } => unavailable(error.to_string()),
+    })
 }
 
 fn unavailable(reason: String) -> OpenError {

@@ -1,21 +1,35 @@
 //! Messages between signal node and host. Encoding: one byte of version, then MessagePack with field names. Names in
 //! `serde(rename)`, here and in the types of the fields, are those of released versions (`released_tests.rs`).
 
-pub(crate) use starling_runtime::node_calls::RELAY;
-
-use crate::relay::operator_call::NodeCall;
 use crate::relay::wire_join::WireJoin;
 use serde::{Deserialize, Serialize};
-use starling_agents::AgentCall;
-use starling_certificates::CertificateCall;
 use starling_cluster::member::MemberId;
-use starling_egress::EgressCall;
-use starling_objects::StorageCall;
 use starling_placement::Epoch;
 use starling_protocol::RoomName;
-use starling_room_logic::{Attempt, HeldRoom, JoinError, RoomCall, RoomSnapshot, Routing, Ticket};
-use starling_rooms::Successor;
+use starling_room_logic::{Attempt, HeldRoom, HostReply, JoinError, RoomCall, RoomSnapshot, Routing, Ticket};
+use starling_rooms::{Successor, SuccessorAnswer};
 use starling_runtime::blob::Blob;
+use starling_runtime::requests;
+use starling_runtime::service::{RELAY, Request, Service};
+
+/// Joins and resumes. Its casts are [`Cast`]s.
+pub(crate) const SESSIONS: Service = Service::new("sessions", RELAY);
+/// Half of it holds as many waiting RPCs as one room allows.
+const ROOM_CALLS: Service = Service::new("calls to rooms", RELAY).with_budget(2_048);
+const ROOM_LISTS: Service = Service::new("lists of rooms", RELAY);
+
+requests! {
+    SESSIONS;
+    Open("Open") -> OpenAnswer;
+    Attach("Attach") -> OpenAnswer;
+    Validate("Validate") -> Result<(), JoinError>;
+    FindSuccessor("Successor") -> SuccessorAnswer;
+}
+
+requests! {
+    ROOM_LISTS;
+    ListRooms("Rooms") -> RoomsPage;
+}
 
 /// Message without an answer. The signal node chooses `session`; each direction of a session numbers its frames from 0.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -49,53 +63,71 @@ pub(crate) enum HostCloseReason {
     Unknown,
 }
 
-/// Message with an answer.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Call {
-    /// Joins or resumes; answered by [`OpenAnswer`].
-    Open {
-        session: u64,
-        epoch: Epoch,
-        join: WireJoin,
-        /// Missing from a signal node of an earlier version, which cannot follow [`OpenAnswer::Subroom`].
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        routing: Option<Routing>,
-    },
-    /// Checks a join without opening a session; answered by `Result<(), JoinError>`.
-    Validate { join: WireJoin },
-    /// Lists the host's rooms whose names follow `after`; answered by [`RoomsPage`]. With `held`, the answer has only names,
-    /// also of replicas; nodes of earlier versions skip that field.
-    Rooms {
-        after: Option<RoomName>,
-        #[serde(default)]
-        held: Option<HeldQuery>,
-    },
-    /// Call of the server API for a room; answered by [`HostReply`](starling_room_logic::HostReply). Nodes of earlier versions
-    /// neither send nor read `attempt`; without it, the answer is a [`RoomAnswer`](starling_room_logic::RoomAnswer).
-    Room {
-        room: RoomName,
-        call: RoomCall,
-        #[serde(default)]
-        attempt: Option<Attempt>,
-    },
-    /// Like `Room`, for a call that may have been applied. Nodes of earlier versions would apply it again, and refuse this variant.
-    RepeatRoom { room: RoomName, call: RoomCall, attempt: Attempt },
-    /// Attaches a WebSocket to a migrated or detached session; answered by [`OpenAnswer`], whose `first` is empty.
-    Attach { session: u64, room: RoomName, sid: String, ticket: u64 },
-    /// Asks where a session continues whose host is lost; answered by
-    /// [`SuccessorAnswer`](starling_rooms::SuccessorAnswer).
-    Successor { room: RoomName, sid: String },
-    /// Call of another node's recording service; answered by [`EgressAnswer`](starling_egress::EgressAnswer).
-    Archive { call: EgressCall },
-    /// Call of another node's agent service; answered by [`AgentAnswer`](starling_agents::AgentAnswer).
-    Agents { call: AgentCall },
-    /// Call of a node that shares its HTTPS certificate; answered by
-    /// [`CertificateAnswer`](starling_certificates::CertificateAnswer).
-    Certificates { call: CertificateCall },
-    /// Call of another node's object storage; answered by [`StorageAnswer`](starling_objects::StorageAnswer).
-    Storage { call: StorageCall },
-    /// Request of an operator; answered by [`NodeAnswer`](crate::relay::operator_call::NodeAnswer).
-    Node { call: NodeCall },
+/// Joins or resumes.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Open {
+    pub session: u64,
+    pub epoch: Epoch,
+    pub join: WireJoin,
+    #[serde(default)]
+    pub routing: Routing,
+}
+
+/// Attaches a WebSocket to a migrated or detached session. The answer's `first` is empty.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Attach {
+    pub session: u64,
+    pub room: RoomName,
+    pub sid: String,
+    pub ticket: u64,
+}
+
+/// Checks a join without opening a session.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Validate {
+    pub join: WireJoin,
+}
+
+/// Asks where a session continues whose host is lost.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct FindSuccessor {
+    pub room: RoomName,
+    pub sid: String,
+}
+
+/// Lists the host's rooms whose names follow `after`. With `held`, the answer has only names, also of replicas.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ListRooms {
+    pub after: Option<RoomName>,
+    pub held: Option<HeldQuery>,
+}
+
+/// One attempt to deliver a call to a room.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct CallRoom {
+    pub room: RoomName,
+    pub call: RoomCall,
+    pub attempt: Attempt,
+}
+
+impl Request for CallRoom {
+    const SERVICE: Service = ROOM_CALLS;
+    const NAME: Option<&'static str> = Some("Room");
+
+    type Answer = HostReply;
+
+    fn is_slow(&self) -> bool {
+        !self.call.duration().is_zero()
+    }
+}
+
+/// 0.3.0 sends a call that may have been applied under this other name.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct RepeatRoomCall(pub CallRoom);
+
+requests! {
+    ROOM_CALLS;
+    RepeatRoomCall("RepeatRoom") -> HostReply;
 }
 
 /// Answer to a join.
@@ -130,7 +162,7 @@ pub(crate) struct RoomsPage {
     pub held: Vec<HeldRoom>,
     /// Name to continue after; `None` on the last page.
     pub next: Option<RoomName>,
-    /// The node has recently lost a member. Set with `held`; false from nodes of earlier versions.
+    /// The node has recently lost a member. Set with `held`.
     #[serde(default)]
     pub has_recent_loss: bool,
 }
@@ -187,7 +219,6 @@ mod tests {
         fn decoding_random_bytes_does_not_panic(mut bytes in proptest::collection::vec(any::<u8>(), 1..200)) {
             bytes[0] = VERSION;
             let _ = decode::<Cast>(&bytes);
-            let _ = decode::<Call>(&bytes);
             let _ = decode::<OpenAnswer>(&bytes);
         }
     }

@@ -2,7 +2,7 @@
 //! messages.
 
 use super::{Signer, node_metadata};
-use crate::inbox::{ClusterConnection, inbox};
+use crate::Operator;
 use crate::rooms::Rooms;
 use bytes::Bytes;
 use starling_cluster::View;
@@ -13,6 +13,7 @@ use starling_cluster::messaging::{
 use starling_media::command::{MediaCommand, MediaEvent};
 use starling_media::worker::MediaPlane;
 use starling_room_logic::RoomsConfig;
+use starling_runtime::service::{Inbox, RELAY, Routes};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -89,7 +90,7 @@ impl ClusterHandle for FakeCluster {
     }
 
     fn cast(&self, to: &MemberId, topic: Topic, _urgency: Urgency, body: Bytes) -> Result<(), CastError> {
-        if let Some(handler) = self.way(to, topic == Topic(0x0200))? {
+        if let Some(handler) = self.way(to, topic == RELAY)? {
             handler.handle_message(IncomingMessage { from: self.me.clone(), topic, body, reply: None });
         }
         Ok(())
@@ -103,7 +104,7 @@ impl ClusterHandle for FakeCluster {
         timeout: Duration,
     ) -> BoxFuture<'a, Result<Bytes, CallError>> {
         Box::pin(async move {
-            let late = CallError::Timeout { to: to.clone(), timeout };
+            let late = CallError::TimedOut { to: to.clone(), timeout };
             let Some(handler) = self.way(to, false)? else { return Err(late) };
             let (reply, answer) = oneshot::channel();
             handler.handle_message(IncomingMessage { from: self.me.clone(), topic, body, reply: Some(reply) });
@@ -118,7 +119,7 @@ impl ClusterHandle for FakeCluster {
 
             match tokio::time::timeout(timeout, answer).await {
                 Ok(Ok(Ok(body))) => Ok(body),
-                Ok(Ok(Err(unreadable))) => Err(CallError::Unreadable { to: to.clone(), why: unreadable.why }),
+                Ok(Ok(Err(rejection))) => Err(rejection.into_error(to)),
                 Ok(Err(_)) | Err(_) => Err(late),
             }
         })
@@ -128,6 +129,7 @@ impl ClusterHandle for FakeCluster {
 /// Node of the cluster.
 pub(crate) struct ClusterNode {
     pub rooms: Rooms,
+    pub operator: Operator,
     pub id: MemberId,
     peers: Arc<FakeCluster>,
     /// Commands to the media workers, which a test may answer.
@@ -154,16 +156,21 @@ impl Cluster {
 
             let (media, commands) = MediaPlane::without_workers(1);
             let (events, receiver) = mpsc::channel(64);
-            let (inbox, inbound) = inbox();
+            let (inbox, handler) = Inbox::open();
             let id = node_metadata(name).member;
             let view = watch::Sender::new(Arc::new(view_of(name, &names)));
             links.lock().unwrap().views.push(view.clone());
 
             let peers = Arc::new(FakeCluster { me: id.clone(), links: Arc::clone(&links), view });
-            links.lock().unwrap().nodes.insert(id.clone(), inbox);
-            let cluster = ClusterConnection { cluster: Arc::clone(&peers) as Arc<dyn ClusterHandle>, inbox: inbound };
-            let rooms = Rooms::start(config, media, receiver, cluster).await.unwrap();
-            nodes.push(ClusterNode { rooms, id, peers, commands, events });
+            links.lock().unwrap().nodes.insert(id.clone(), handler);
+            let rooms = Rooms::start(config, media, receiver, peers.clone()).await.unwrap();
+
+            let mut routes = Routes::default();
+            rooms.register(&mut routes);
+            let routes = routes.finish().unwrap();
+            tokio::spawn(inbox.serve(Arc::clone(&routes), peers.view()));
+            let operator = Operator::new(peers.clone(), routes);
+            nodes.push(ClusterNode { rooms, operator, id, peers, commands, events });
         }
 
         // Directory nodes assign no rooms until hosts had time to register theirs.

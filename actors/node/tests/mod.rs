@@ -6,8 +6,8 @@ mod resume;
 mod webhooks;
 mod worker_assignment;
 
-use crate::inbox::ClusterConnection;
 use crate::rooms::Rooms;
+use starling_cluster::SingleNode;
 use starling_cluster::member::{BootId, Capacity, MemberId, NodeId, NodeMetadata};
 use starling_media::codec::Channels;
 use starling_media::command::{MediaCommand, MediaEvent};
@@ -73,7 +73,7 @@ impl Node {
         let (media, mut receivers) = MediaPlane::without_workers(1);
         let (events, receiver) = mpsc::channel(64);
         let rooms =
-            Rooms::start(config, media, receiver, ClusterConnection::single_node(node_metadata("ND_1"))).await.unwrap();
+            Rooms::start(config, media, receiver, Arc::new(SingleNode::new(node_metadata("ND_1")))).await.unwrap();
         Self { rooms, commands: receivers.remove(0), events }
     }
 

@@ -1,7 +1,8 @@
 //! Distribution of a large room over several media workers.
 
 use super::{Signer, join, node_metadata, settle};
-use crate::{ClusterConnection, Rooms};
+use crate::Rooms;
+use starling_cluster::SingleNode;
 use starling_media::command::MediaCommand;
 use starling_media::worker::MediaPlane;
 use starling_protocol::join::Dialect;
@@ -15,8 +16,7 @@ async fn participants_beyond_a_workers_share_join_the_least_loaded_one() {
     config.spread_peers = 4;
     let (media, mut receivers) = MediaPlane::without_workers(3);
     let (_events, receiver) = mpsc::channel(64);
-    let rooms =
-        Rooms::start(config, media, receiver, ClusterConnection::single_node(node_metadata("ND_1"))).await.unwrap();
+    let rooms = Rooms::start(config, media, receiver, Arc::new(SingleNode::new(node_metadata("ND_1")))).await.unwrap();
 
     let mut sessions = Vec::new();
     for number in 0..10 {

@@ -2,8 +2,7 @@
 //! the reliable messages that only this host has received, and then its clients.
 
 use crate::continuity::migration::migrate_out::PACK_TIMEOUT;
-use crate::continuity::migration::serve::find_successors;
-use crate::continuity::migration::wire::{Call, MIGRATION, TRANSFER_TIMEOUT};
+use crate::continuity::migration::wire::{FindSuccessors, TRANSFER_TIMEOUT};
 use crate::continuity::replication::message::MERGE_TIMEOUT;
 use crate::continuity::replication::send::merge_into;
 use crate::node_context::NodeContext;
@@ -19,7 +18,7 @@ use starling_placement::{Epoch, Located, RoomHints};
 use starling_protocol::RoomName;
 use starling_room_logic::{Document, MergeSource, RoomInput};
 use starling_runtime::calls::ask_within;
-use starling_runtime::encoding::{decode, encode};
+use starling_runtime::node_calls::call_any_node;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -96,7 +95,7 @@ impl LostRoom {
         }
 
         // The room has returned to this node.
-        let Some(room) = self.context.served.get(&self.name).map(|entry| entry.clone()) else { return Some(false) };
+        let Some(room) = self.context.served_room(&self.name) else { return Some(false) };
         ask_within(&room, MERGE_TIMEOUT, |reply| RoomMessage::Merge { document, source, reply }).await
     }
 
@@ -122,13 +121,7 @@ impl LostRoom {
     }
 
     async fn successors(&self, host: &MemberId) -> Option<Vec<Successor>> {
-        let room = self.name.clone();
-        let sids = self.participants.keys().cloned().collect();
-        if *host == self.context.me {
-            return Some(find_successors(&self.context, &room, sids).await);
-        }
-
-        let body = encode(&Call::Successors { room, sids }).ok()?;
-        decode(&self.context.cluster.call(host, MIGRATION, body, TRANSFER_TIMEOUT).await.ok()?).ok()
+        let request = FindSuccessors { room: self.name.clone(), sids: self.participants.keys().cloned().collect() };
+        call_any_node(&*self.context.cluster, &*self.context, host, request, TRANSFER_TIMEOUT).await.ok()
     }
 }

@@ -239,7 +239,7 @@ impl Placement {
 
     fn send(&self, to: &MemberId, message: &Message, urgency: Urgency) {
         let sent = match message.encode() {
-            Ok(body) => self.peers.cast(to, crate::placement::PLACEMENT, urgency, body.into()).is_ok(),
+            Ok(body) => self.peers.cast(to, crate::placement::PLACEMENT.topic, urgency, body.into()).is_ok(),
             Err(error) => {
                 tracing::error!(%error, "placement message cannot be encoded");
                 false

@@ -5,7 +5,7 @@ mod journal;
 pub(crate) mod message;
 pub(crate) mod state;
 
-use starling_cluster::messaging::Topic;
+use starling_runtime::service::{Service, Topic};
 
 /// Topic of [`starling_placement::Message`].
-pub(crate) const PLACEMENT: Topic = Topic(0x0100);
+pub(crate) const PLACEMENT: Service = Service::new("placement", Topic(0x0100));

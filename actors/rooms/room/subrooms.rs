@@ -13,11 +13,11 @@ use starling_protocol::subroom::public_name;
 use starling_room_logic::{RoomInput, SubroomEvent, SubroomMessage};
 use starling_runtime::calls::ask_within;
 use starling_runtime::encoding::{decode, encode};
-use starling_runtime::node_calls::count_dropped;
+use starling_runtime::service::{Service, count_dropped};
 use std::sync::Arc;
 
 /// Casts with a [`SubroomMessage`].
-pub(crate) const SUBROOMS: Topic = Topic(0x0c00);
+pub(crate) const SUBROOMS: Service = Service::new("subrooms", Topic(0x0c00));
 /// Messages that may wait in a room's mailbox, with its data messages. A further one is refused, which ends its attachment.
 const WAITING_MAX: usize = 65_536;
 
@@ -55,7 +55,7 @@ fn send(context: &NodeContext, to: &MemberId, message: Box<SubroomMessage>) -> O
         deliver(context, to.clone(), message);
         return None;
     }
-    let sent = encode(&message).map(|body| context.cluster.cast(to, SUBROOMS, Urgency::Needed, body));
+    let sent = encode(&message).map(|body| context.cluster.cast(to, SUBROOMS.topic, Urgency::Needed, body));
     (!matches!(sent, Ok(Ok(())))).then_some(message)
 }
 

@@ -8,22 +8,21 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub use message::BACKHAUL;
 pub use report::BackhaulReport;
 pub use starling_media::backhaul::BackhaulTraffic;
 
-use bytes::Bytes;
-use message::{Close, Open, Opened};
+use message::{BACKHAULS, Close, Open, Opened};
 use parking_lot::Mutex;
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::{ClusterHandle, Unreadable, Urgency};
+use starling_cluster::messaging::{ClusterHandle, Urgency};
 use starling_media::backhaul::{BackhaulCommand, BackhaulId, BackhaulKeys, BackhaulTable};
 use starling_media::command::MediaCommand;
 use starling_media::id::{RoomKey, TrackKey};
 use starling_media::worker::MediaPlane;
 use starling_runtime::clock::now;
 use starling_runtime::encoding::{decode, encode};
-use starling_runtime::node_calls::count_dropped;
+use starling_runtime::node_calls::call_node;
+use starling_runtime::service::{CallRejection, Handler, Routes, count_dropped};
 use state::{BackhaulsState, Effect};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -35,7 +34,7 @@ const TICK: Duration = Duration::from_millis(500);
 const OPEN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The backhauls of one node. Its functions need a tokio runtime.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Backhauls(Arc<Shared>);
 
 #[derive(Debug)]
@@ -90,26 +89,32 @@ impl Backhauls {
         self.0.guarded.lock().state.is_cut_off(now(), |node| view.alive(node).is_some())
     }
 
-    /// Answers another node's call, which opens a backhaul.
-    ///
-    /// # Errors
-    /// [`Unreadable`] if the call cannot be read or the backhaul cannot be opened.
-    pub fn serve(&self, from: &MemberId, body: &[u8]) -> Result<Bytes, Unreadable> {
-        let refuse = |why: &dyn std::fmt::Display| Unreadable { why: why.to_string() };
-        let Open { backhaul, keys, worker: remote_worker } = decode(body).map_err(|error| refuse(&error))?;
+    /// Lets other nodes open and close backhauls.
+    pub fn register(&self, routes: &mut Routes) {
+        routes.add::<Open>(&Arc::new(self.clone()));
+
+        let shared = Arc::clone(&self.0);
+        routes.add_casts(BACKHAULS, move |from, body| match decode(&body) {
+            Ok(Close { backhaul }) => shared.guarded.lock().state.lose(&from, backhaul),
+            Err(_) => count_dropped("unreadable"),
+        });
+    }
+}
+
+/// The caller tries again with another id if this one is in use, or if the media worker is busy.
+impl Handler<Open> for Backhauls {
+    async fn handle(&self, from: &MemberId, open: Open) -> Result<Opened, CallRejection> {
+        let Open { backhaul, keys, worker: remote_worker } = open;
         let mut guarded = self.0.guarded.lock();
-        let worker = guarded.state.accept(now(), from, backhaul).ok_or_else(|| refuse(&"the trunk's id is in use"))?;
+        let worker = guarded.state.accept(now(), from, backhaul).ok_or(CallRejection::Busy)?;
         let is_open = self.0.send(worker, BackhaulCommand::OpenOutgoing { backhaul, keys, remote_worker });
         self.0.update(&mut guarded);
-        is_open.then_some(()).ok_or_else(|| refuse(&"the media worker is busy"))?;
-        let addresses = self.0.media.candidates(worker).iter().filter(|it| !it.tcp).map(|it| it.address).collect();
-        encode(&Opened { worker: worker as u8, addresses }).map_err(|error| refuse(&error))
-    }
+        if !is_open {
+            return Err(CallRejection::Busy);
+        }
 
-    /// Handles another node's cast, which closes a backhaul.
-    pub fn receive(&self, from: &MemberId, body: &[u8]) {
-        let Ok(Close { backhaul }) = decode(body) else { return count_dropped("unreadable") };
-        self.0.guarded.lock().state.lose(from, backhaul);
+        let addresses = self.0.media.candidates(worker).iter().filter(|it| !it.tcp).map(|it| it.address).collect();
+        Ok(Opened { worker: worker as u8, addresses })
     }
 }
 
@@ -139,7 +144,7 @@ impl Shared {
                 // Without the message, the other node closes its end when that falls silent.
                 Effect::Close(node, backhaul) => {
                     let _ = encode(&Close { backhaul })
-                        .map(|body| self.cluster.cast(&node, BACKHAUL, Urgency::Needed, body));
+                        .map(|body| self.cluster.cast(&node, BACKHAULS.topic, Urgency::Needed, body));
                 }
                 Effect::Down(node) => {
                     tracing::warn!(%node, "no media arrive from a node; nodes must reach each other's rtc.udp_port");
@@ -160,9 +165,7 @@ impl Shared {
     }
 
     async fn connect(&self, node: &MemberId, open: &Open) -> Option<()> {
-        let answer = self.cluster.call(node, BACKHAUL, encode(open).ok()?, OPEN_TIMEOUT).await;
-        let answer = answer.inspect_err(|error| tracing::debug!(%node, %error, "cannot open a trunk")).ok()?;
-        let opened: Opened = decode(&answer).ok()?;
+        let opened = call_node(&*self.cluster, node, open, OPEN_TIMEOUT).await.ok()?;
         let addresses = opened.addresses_from(self.cluster.view().borrow().alive(node)?.address.ip());
         let connect = BackhaulCommand::Connect { backhaul: open.backhaul, remote_worker: opened.worker, addresses };
         self.send(open.worker.into(), connect).then_some(())

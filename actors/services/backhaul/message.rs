@@ -1,16 +1,22 @@
 //! Messages by which two nodes open and close a backhaul. The receiver of the media sends both.
 
 use serde::{Deserialize, Serialize};
-use starling_cluster::messaging::Topic;
 use starling_media::backhaul::{BackhaulId, BackhaulKeys};
+use starling_runtime::requests;
+use starling_runtime::service::{Service, Topic};
 use std::net::{IpAddr, SocketAddr};
 
-/// Topic of the calls that open a backhaul, and of the casts that close one.
-pub const BACKHAUL: Topic = Topic(0x0b00);
+/// Calls open a backhaul, and casts close one.
+pub(crate) const BACKHAULS: Service = Service::new("backhauls", Topic(0x0b00)).ordered();
 /// Addresses that are tried; further ones are ignored.
 const ADDRESSES_MAX: usize = 16;
 
-/// Opens a backhaul to the caller, in place of an earlier one. The answer is [`Opened`].
+requests! {
+    BACKHAULS;
+    Open() -> Opened;
+}
+
+/// Opens a backhaul to the caller, in place of an earlier one.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Open {
     #[serde(rename = "trunk")]

@@ -1,11 +1,13 @@
 //! Tests of the decisions in virtual time, and of two nodes' media workers on loopback.
 
 use super::*;
+use bytes::Bytes;
 use starling_cluster::View;
 use starling_cluster::member::{BootId, LinkState, Member, MemberState};
 use starling_cluster::messaging::{BoxFuture, CallError, CastError, Topic};
 use starling_media::backhaul::BackhaulSnapshot;
 use starling_media::worker::{MediaConfig, start};
+use starling_runtime::service::{decode_request, encode_answer};
 use std::sync::OnceLock;
 use tokio::sync::watch;
 
@@ -88,7 +90,10 @@ impl ClusterHandle for Link {
     ) -> BoxFuture<'a, Result<Bytes, CallError>> {
         let other = Backhauls(self.other.get().unwrap().upgrade().unwrap());
         let me = self.view.borrow().me.clone();
-        Box::pin(async move { other.serve(&me, &body).map_err(|_| CallError::LinkLost(to.clone())) })
+        Box::pin(async move {
+            let opened = other.handle(&me, decode_request::<Open>(&body).unwrap()).await;
+            Ok(encode_answer::<Open>(&opened.map_err(|rejection| rejection.into_error(to))?).unwrap())
+        })
     }
 }
 

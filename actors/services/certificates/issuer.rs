@@ -10,16 +10,16 @@ use crate::renewal_info;
 use crate::resolver::Certificates;
 use crate::state::{ChallengeKind, Effect, Input, State};
 use crate::store::Store;
-use crate::wire::{CertificateAnswer, CertificateCall, Challenge, NodeCall, NodeStatus, PemCertificate, Subject};
+use crate::wire::{Challenge, GetStatus, Install, NodeStatus, PemCertificate, Receipt, Subject};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use instant_acme::{CertificateIdentifier, Error as AcmeError};
 use parking_lot::Mutex;
 use starling_cluster::member::{MemberId, NodeId};
-use starling_cluster::messaging::{CallError, ClusterHandle};
-use starling_runtime::encoding;
-use starling_runtime::node_calls::{RELAY, call_all, other_nodes};
-use std::collections::{BTreeMap, BTreeSet};
+use starling_cluster::messaging::ClusterHandle;
+use starling_runtime::node_calls::{call_all, call_node, other_nodes};
+use starling_runtime::service::{CallRejection, Handler, Request, Routes};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -76,7 +76,6 @@ impl Issuer {
 
     /// Renews the certificate until the task is aborted.
     pub async fn run(self, cluster: Arc<dyn ClusterHandle>) {
-        let mut unsupported = BTreeSet::new();
         let mut input = self.installed().unwrap_or(Input::Woken);
         loop {
             let effect = self.0.state.lock().handle(input, unix_time());
@@ -85,44 +84,32 @@ impl Issuer {
                     () = sleep(pause) => Input::Woken,
                     () = self.0.wake.notified() => self.installed().unwrap_or(Input::Woken),
                 },
-                Effect::Compare => self.compare(&*cluster, &mut unsupported).await,
+                Effect::Compare => self.compare(&*cluster).await,
                 Effect::Poll => Input::Advised(self.poll().await),
                 Effect::Order(kind) => self.order(&*cluster, kind).await,
             };
         }
     }
 
-    /// Answers another node.
-    #[must_use]
-    pub fn answer_call(&self, from: &MemberId, call: CertificateCall) -> CertificateAnswer {
-        match call {
-            CertificateCall::Challenge(challenge) => {
-                self.0.certificates.add_challenge(challenge);
-                CertificateAnswer::Done
-            }
-            CertificateCall::Status { subject, issued_at } if subject == self.subject() => {
-                let current = self.0.current.lock().clone();
-                let newer = current.filter(|(_, certificate)| certificate.validity.start.as_secs() > issued_at);
-                let certificate = newer.map(|(pem, _)| pem);
-                let account = self.0.accounts.record();
+    /// Answers the other nodes. A node without an issuer tells them that it orders no certificate.
+    pub fn register(issuer: Option<Self>, routes: &mut Routes) {
+        let answers = &Arc::new(Answers(issuer));
+        routes.add::<GetStatus>(answers);
+        routes.add::<Challenge>(answers);
+        routes.add::<Install>(answers);
+    }
 
-                if self.0.state.lock().join_renewal(issued_at) {
-                    self.0.wake.notify_one();
-                }
+    /// This node's state for a caller whose certificate has this start.
+    fn status(&self, issued_at: u64) -> NodeStatus {
+        let current = self.0.current.lock().clone();
+        let newer = current.filter(|(_, certificate)| certificate.validity.start.as_secs() > issued_at);
+        let certificate = newer.map(|(pem, _)| pem);
+        let account = self.0.accounts.record();
 
-                CertificateAnswer::Status(NodeStatus {
-                    certificate,
-                    account,
-                    ..self.0.state.lock().status(unix_time())
-                })
-            }
-            CertificateCall::Install { subject, certificate, account } if subject == self.subject() => {
-                self.0.accounts.adopt(account.as_ref());
-                self.receive(from, &certificate, Age::JustIssued);
-                CertificateAnswer::Done
-            }
-            CertificateCall::Status { .. } | CertificateCall::Install { .. } => CertificateAnswer::Unused,
+        if self.0.state.lock().join_renewal(issued_at) {
+            self.0.wake.notify_one();
         }
+        NodeStatus { certificate, account, ..self.0.state.lock().status(unix_time()) }
     }
 
     /// Asks the certificate authority for the renewal window.
@@ -132,33 +119,20 @@ impl Issuer {
     }
 
     /// Asks the other nodes for their states, and uses the newest certificate.
-    async fn compare(&self, cluster: &dyn ClusterHandle, unsupported: &mut BTreeSet<MemberId>) -> Input {
+    async fn compare(&self, cluster: &dyn ClusterHandle) -> Input {
         let issued_at =
             self.0.current.lock().as_ref().map_or(0, |(_, certificate)| certificate.validity.start.as_secs());
-        let call = CertificateCall::Status { subject: self.subject(), issued_at };
-        let mut nodes = other_nodes(cluster);
-        unsupported.retain(|node| nodes.contains(node));
-        nodes.retain(|node| !unsupported.contains(node));
+        let request = GetStatus { subject: self.subject(), issued_at };
+        let nodes = other_nodes(cluster);
+        let answers = call_all(&nodes, |node| call_node(cluster, node, &request, CALL_TIMEOUT).map(Result::ok)).await;
 
-        let answers = call_all(&nodes, |node| call_node(cluster, node, &call).map(Some)).await;
-        let mut statuses = BTreeMap::new();
+        let mut statuses: BTreeMap<_, _> = answers.silent.into_iter().map(|node| (node.node_id, None)).collect();
         let mut has_received = false;
-        for (node, answer) in answers.answered {
-            match answer {
-                Ok(CertificateAnswer::Status(status)) => {
-                    self.0.accounts.adopt(status.account.as_ref());
-                    has_received |=
-                        status.certificate.as_ref().is_some_and(|pem| self.receive(&node, pem, Age::Unknown));
-                    statuses.insert(node.node_id, Some(status));
-                }
-                Ok(CertificateAnswer::Done | CertificateAnswer::Unused) => {}
-                Err(CallError::Unreadable { .. }) => {
-                    unsupported.insert(node);
-                }
-                Err(_) => {
-                    statuses.insert(node.node_id, None);
-                }
-            }
+        for (node, status) in answers.answered {
+            let Some(status) = status else { continue };
+            self.0.accounts.adopt(status.account.as_ref());
+            has_received |= status.certificate.as_ref().is_some_and(|pem| self.receive(&node, pem, Age::Unknown));
+            statuses.insert(node.node_id, Some(status));
         }
 
         let installed = if has_received { self.installed() } else { None };
@@ -171,7 +145,7 @@ impl Issuer {
         tracing::info!(domains = ?settings.domains, server = settings.url, ?kind, "ordering a certificate");
         let publish = |challenge: Challenge| -> BoxFuture<'_, ()> {
             certificates.add_challenge(challenge.clone());
-            Box::pin(async move { tell_all(cluster, &CertificateCall::Challenge(challenge)).await })
+            Box::pin(async move { tell_all(cluster, &challenge).await })
         };
         let ordered = acme::order(settings, accounts, self.identifier(), &mut kind, &publish).await;
         let result = if ordered.is_ok() { "issued" } else { "failed" };
@@ -192,7 +166,7 @@ impl Issuer {
         tracing::info!(domains = ?settings.domains, "certificate issued");
         let subject = self.subject();
         let account = accounts.record();
-        tell_all(cluster, &CertificateCall::Install { subject, certificate, account }).await;
+        tell_all(cluster, &Install { subject, certificate, account }).await;
         self.installed().unwrap_or(Input::Failed)
     }
 
@@ -277,19 +251,41 @@ impl Issuer {
 }
 
 /// Calls all other nodes. Those that do not answer ask for the certificate themselves.
-async fn tell_all(cluster: &dyn ClusterHandle, call: &CertificateCall) {
+async fn tell_all(cluster: &dyn ClusterHandle, request: &impl Request) {
     let nodes = other_nodes(cluster);
-    for node in call_all(&nodes, |node| call_node(cluster, node, call).map(Result::ok)).await.silent {
+    for node in call_all(&nodes, |node| call_node(cluster, node, request, CALL_TIMEOUT).map(Result::ok)).await.silent {
         tracing::debug!(%node, "a node has not received the challenge or certificate");
     }
 }
 
-async fn call_node(
-    cluster: &dyn ClusterHandle,
-    node: &MemberId,
-    call: &CertificateCall,
-) -> Result<CertificateAnswer, CallError> {
-    let unreadable = |why: encoding::WireError| CallError::Unreadable { to: node.clone(), why: why.to_string() };
-    let body = encoding::encode(&NodeCall::Certificates { call }).map_err(unreadable)?;
-    encoding::decode(&cluster.call(node, RELAY, body, CALL_TIMEOUT).await?).map_err(unreadable)
+/// The handler of the other nodes' requests.
+struct Answers(Option<Issuer>);
+
+impl Answers {
+    fn issuer_of(&self, subject: &Subject) -> Option<&Issuer> {
+        self.0.as_ref().filter(|issuer| issuer.subject() == *subject)
+    }
+}
+
+impl Handler<GetStatus> for Answers {
+    async fn handle(&self, _: &MemberId, request: GetStatus) -> Result<Option<NodeStatus>, CallRejection> {
+        Ok(self.issuer_of(&request.subject).map(|issuer| issuer.status(request.issued_at)))
+    }
+}
+
+impl Handler<Challenge> for Answers {
+    async fn handle(&self, _: &MemberId, challenge: Challenge) -> Result<Receipt, CallRejection> {
+        let Some(issuer) = &self.0 else { return Ok(Receipt::Unused) };
+        issuer.0.certificates.add_challenge(challenge);
+        Ok(Receipt::Done)
+    }
+}
+
+impl Handler<Install> for Answers {
+    async fn handle(&self, from: &MemberId, request: Install) -> Result<Receipt, CallRejection> {
+        let Some(issuer) = self.issuer_of(&request.subject) else { return Ok(Receipt::Unused) };
+        issuer.0.accounts.adopt(request.account.as_ref());
+        issuer.receive(from, &request.certificate, Age::JustIssued);
+        Ok(Receipt::Done)
+    }
 }

@@ -33,4 +33,3 @@ pub use files::{CertificateFiles, FileError};
 pub use issuer::Issuer;
 pub use resolver::Certificates;
 pub use state::ChallengeKind;
-pub use wire::{CertificateAnswer, CertificateCall};

@@ -1,7 +1,7 @@
 //! Decides when the nodes order a certificate, and which of them does. Times are Unix times, because a certificate's
 //! validity is one.
 
-use crate::renewal::{Advice, Issued, ORDER_BACKOFF, Renewal, last_third};
+use crate::renewal::{Advice, Issued, ORDER_BACKOFF, Renewal};
 use crate::wire::NodeStatus;
 use starling_cluster::member::NodeId;
 use std::collections::BTreeMap;
@@ -145,11 +145,7 @@ impl State {
         self.silent_since = None;
         let others = || nodes.iter().filter_map(|(node, status)| Some((node, status.as_ref()?)));
 
-        // The margin covers clocks that differ.
-        let is_early = |renewal: &Renewal| now + SILENCE_MAX < last_third(renewal.certificate().validity);
-        let is_early = self.renewal.as_ref().is_some_and(is_early);
-        let mut candidates = others().filter(|(_, status)| status.joins_renewals || !is_early);
-        let is_first = candidates.all(|(node, status)| (self.failures, &self.me) < (status.failures, node));
+        let is_first = others().all(|(node, status)| (self.failures, &self.me) < (status.failures, node));
         if others().any(|(_, status)| status.is_ordering) || !is_first {
             return Effect::Sleep(COMPARE_INTERVAL);
         }

@@ -71,16 +71,6 @@ fn node_joins_the_renewal_of_its_own_certificate() {
 }
 
 #[test]
-fn early_renewal_does_not_wait_for_an_older_version() {
-    let order = || Effect::Order(ChallengeKind::TlsAlpn);
-    let wait = || Effect::Sleep(COMPARE_INTERVAL);
-    for (joins_renewals, age, expected) in [(false, DAY, order()), (false, 60 * DAY, wait()), (true, DAY, wait())] {
-        let first = [(id("a"), Some(NodeStatus { joins_renewals, ..NodeStatus::default() }))];
-        assert_eq!(with_certificate().handle(Input::Compared(first.into()), START + age), expected);
-    }
-}
-
-#[test]
 fn one_node_orders() {
     let order = Effect::Order(ChallengeKind::TlsAlpn);
     let wait = || Effect::Sleep(COMPARE_INTERVAL);

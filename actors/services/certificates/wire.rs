@@ -2,46 +2,50 @@
 //! key.
 
 use serde::{Deserialize, Serialize};
+use starling_runtime::requests;
+use starling_runtime::service::{RELAY, Service};
 
-/// Call from the node that orders a certificate, or that needs one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CertificateCall {
-    /// Asks for the state of the node, because the caller needs a certificate or is renewing its own; answered by
-    /// [`CertificateAnswer::Status`].
-    Status {
-        /// What the caller orders.
-        subject: Subject,
-        /// Start of the validity of the caller's certificate, seconds of Unix time; 0 without one.
-        issued_at: u64,
-    },
-    /// The certificate authority may send this challenge to any node.
-    Challenge(Challenge),
-    /// Use this certificate.
-    Install {
-        /// What the caller has ordered.
-        subject: Subject,
-        /// The certificate.
-        certificate: PemCertificate,
-        /// The account that has ordered it.
-        account: Option<AccountRecord>,
-    },
+const CERTIFICATES: Service = Service::new("certificates", RELAY).in_group("Certificates");
+
+requests! {
+    CERTIFICATES;
+    GetStatus("Status") -> Option<NodeStatus> as "Status" or "Unused";
+    Challenge("Challenge") -> Receipt;
+    Install("Install") -> Receipt;
+}
+
+/// Asks for the state of the node, because the caller needs a certificate or is renewing its own. A node that orders no certificate, or
+/// another one, has none.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct GetStatus {
+    /// What the caller orders.
+    pub subject: Subject,
+    /// Start of the validity of the caller's certificate, seconds of Unix time; 0 without one.
+    pub issued_at: u64,
+}
+
+/// Gives the node a new certificate.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Install {
+    /// What the caller has ordered.
+    pub subject: Subject,
+    pub certificate: PemCertificate,
+    /// The account that has ordered it.
+    pub account: Option<AccountRecord>,
 }
 
 /// The certificate that the nodes order. Those with other settings do not share theirs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Subject {
+pub(crate) struct Subject {
     /// DNS names, sorted.
     pub domains: Vec<String>,
     /// Directory of the ACME server.
     pub acme_url: String,
 }
 
-/// Answer to a [`CertificateCall`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CertificateAnswer {
-    /// State of a node that orders the same certificate.
-    Status(NodeStatus),
-    /// The challenge or certificate is in use.
+/// Whether the node uses a challenge or a certificate.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Receipt {
     Done,
     /// The node does not order certificates, or another one.
     Unused,
@@ -50,7 +54,7 @@ pub enum CertificateAnswer {
 /// What a node contributes to the choice of the node that orders.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct NodeStatus {
+pub(crate) struct NodeStatus {
     /// Whether the node is ordering.
     pub is_ordering: bool,
     /// Failed orders since the last certificate.
@@ -61,13 +65,13 @@ pub struct NodeStatus {
     pub certificate: Option<PemCertificate>,
     /// The node's account, if it has one.
     pub account: Option<AccountRecord>,
-    /// Whether the node renews a certificate when another node does. Older versions wait for the last third of its validity.
+    /// Always true: 0.3.0 leaves an early renewal only to nodes that say so.
     pub joins_renewals: bool,
 }
 
-/// Challenge of a certificate authority for one domain.
+/// Challenge of a certificate authority for one domain. It may send its request to any node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Challenge {
+pub(crate) struct Challenge {
     /// The domain.
     pub domain: String,
     /// Last part of the requested path.
@@ -79,7 +83,7 @@ pub struct Challenge {
 /// A private key and its certificate with the issuers, in PEM format.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct PemCertificate(pub(crate) String);
+pub(crate) struct PemCertificate(pub(crate) String);
 
 impl std::fmt::Debug for PemCertificate {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -89,7 +93,7 @@ impl std::fmt::Debug for PemCertificate {
 
 /// An account with its private key, as nodes store it and send it to each other.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AccountRecord {
+pub(crate) struct AccountRecord {
     pub(crate) acme_url: String,
     pub(crate) email: String,
     /// Id of the external account's key; empty without a binding.
@@ -103,10 +107,4 @@ impl std::fmt::Debug for AccountRecord {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str("AccountRecord(…)")
     }
-}
-
-/// A [`CertificateCall`] as one of the calls that `relay::wire::Call` in `actors/node` lists.
-#[derive(Serialize)]
-pub(crate) enum NodeCall<'a> {
-    Certificates { call: &'a CertificateCall },
 }

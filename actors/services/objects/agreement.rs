@@ -80,11 +80,11 @@ impl Vote {
     }
 }
 
-/// The nodes whose votes this node needs: the next ones by id whose version has votes.
+/// The nodes whose votes this node needs: the next ones by id.
 pub(crate) fn voters(view: &View) -> Vec<MemberId> {
     let (before, after): (Vec<_>, Vec<_>) = view
         .living()
-        .filter(|member| member.id != view.me && member.metadata.as_ref().is_some_and(|it| it.has_votes))
+        .filter(|member| member.id != view.me && member.metadata.is_some())
         .map(|member| member.id.clone())
         .partition(|id| *id < view.me);
     after.into_iter().chain(before).take(VOTERS_MAX).collect()

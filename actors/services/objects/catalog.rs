@@ -12,8 +12,6 @@ use std::hash::Hash;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
-/// Topic of the calls about the catalog.
-pub const CATALOG: Topic = Topic(0x0f00);
 /// Time for which a tombstone is kept. A disk that was away for longer would bring its objects back.
 pub const TOMBSTONE_KEPT_MS: i64 = 90 * 24 * 3_600_000;
 /// Tombstones of expired reports that are kept. Without a limit, `report.keep` would not bound a node's memory, because
@@ -139,7 +137,7 @@ impl Table for Catalog {
     type Entry = Entry;
 
     const NAME: &str = "recordings, files and reports";
-    const TOPIC: Topic = CATALOG;
+    const TOPIC: Topic = Topic(0x0f00);
     const KEY: &str = "objects";
     const BATCH_MAX: usize = 200;
 

@@ -5,15 +5,13 @@ use crate::chat_file::{ChatFile, NewFile};
 use crate::conversion_queue::ConversionError;
 use crate::files::FileError;
 use crate::service::Objects;
-use crate::wire::{NODE_CALL_TIMEOUT, NodeCall, StorageAnswer, StorageCall};
+use crate::wire::{Convert, CountConversions};
 use futures_util::{StreamExt, stream};
-use starling_cluster::member::MemberId;
-use starling_cluster::messaging::CallError;
 use starling_office::{Format, Limits, Office, OfficeError};
 use starling_protocol::RoomName;
 use starling_runtime::calls::Unavailable;
-use starling_runtime::encoding;
-use starling_runtime::node_calls::{RELAY, call_all, call_node, other_nodes, silent};
+use starling_runtime::node_calls::{call_all, call_node, other_nodes, silent};
+use starling_runtime::service::CallError;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -61,34 +59,24 @@ impl Objects {
         };
 
         let nodes = other_nodes(&*self.cluster);
-        let answers = call_all(&nodes, |node| self.queue_length_of(node)).await;
+        let answers = call_all(&nodes, |node| async move { self.call(node, CountConversions).await.ok() }).await;
         let mut converters: Vec<_> =
             answers.answered.into_iter().filter_map(|(node, length)| Some((length?, node))).collect();
         converters.sort_by_key(|(length, _)| *length);
 
-        let call = NodeCall::Storage { call: StorageCall::Convert { id: id.into(), new } };
+        let request = Convert { id: id.into(), new };
         for (_, node) in converters {
-            match call_node(&*self.cluster, &node, &call, CALL_TIMEOUT).await {
-                Some(StorageAnswer::Converted(Err(ConversionError::Unsupported))) => {}
-                Some(StorageAnswer::Converted(Err(ConversionError::Busy))) => reason = ConversionError::Busy,
-                Some(StorageAnswer::Converted(result)) => return result,
-                _ => reason = silent(&node).into(),
+            match call_node(&*self.cluster, &node, &request, CALL_TIMEOUT).await {
+                Ok(Some(Err(ConversionError::Unsupported))) => {}
+                Ok(Some(Err(ConversionError::Busy))) | Err(CallError::Busy(_)) => reason = ConversionError::Busy,
+                Ok(Some(result)) => return result,
+                Ok(None) | Err(_) => reason = silent(&node).into(),
             }
         }
 
         match answers.silent.first() {
             Some(node) if reason == ConversionError::Unsupported => Err(silent(node).into()),
             _ => Err(reason),
-        }
-    }
-
-    /// `None` if the node is silent, and `Some(None)` if it does not convert.
-    async fn queue_length_of(&self, node: &MemberId) -> Option<Option<usize>> {
-        let call = encoding::encode(&NodeCall::Storage { call: StorageCall::Conversions }).ok()?;
-        match self.cluster.call(node, RELAY, call, NODE_CALL_TIMEOUT).await.map(|answer| encoding::decode(&answer)) {
-            Ok(Ok(StorageAnswer::Conversions(length))) => Some(length),
-            Ok(_) | Err(CallError::Unreadable { .. }) => Some(None),
-            Err(_) => None,
         }
     }
 

@@ -5,7 +5,7 @@ use crate::keys::{Kind, parent, status_key};
 use crate::own_copies::Depth;
 use crate::plan::Reason;
 use crate::service::{CHUNK, Objects, now_ms};
-use crate::wire::{NodeCall, StorageAnswer, StorageCall, to_json};
+use crate::wire::{ApplyAnswer, ApplyEntries, to_json};
 use futures_util::future::try_join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use starling_protocol::ParticipantIdentity;
@@ -115,11 +115,11 @@ impl Objects {
         }
     }
 
-    /// The nodes that may keep a copy of these objects for now, because they are not running or have an older version.
+    /// The nodes that may keep a copy of these objects for now, because they are not running.
     pub fn unreachable_holders(&self, entries: &[Entry]) -> BTreeSet<String> {
         let nodes = self.nodes();
         let absent = entries.iter().flat_map(Entry::holders).filter(|it| *it != BUCKET && !nodes.is_living(it));
-        absent.chain(nodes.older().map(|node| node.node_id.as_str())).map(str::to_owned).collect()
+        absent.map(str::to_owned).collect()
     }
 
     /// Deletes this node's copies because of its disk limit. An object goes once two nodes, or the only one, have done so.
@@ -136,17 +136,14 @@ impl Objects {
     }
 
     async fn apply_everywhere(&self, entries: &[Entry]) -> Result<(), Unavailable> {
-        let nodes = self.nodes();
-        let mut others = other_nodes(&*self.cluster);
-        others.retain(|node| nodes.older().all(|older| older != node));
-
+        let others = other_nodes(&*self.cluster);
         for some in entries.chunks(APPLIED_MAX) {
             let entries: Vec<Entry> = some.iter().filter_map(|entry| self.entry(&entry.id)).collect();
-            let call = &NodeCall::Storage { call: StorageCall::Apply { entries: to_json(&entries) } };
+            let call = &ApplyEntries { entries: to_json(&entries) };
             let applied = others.iter().map(|node| async move {
                 match call_living_node(&*self.cluster, node, call).await? {
-                    None | Some(StorageAnswer::Done) => Ok(()),
-                    _ => Err(Unavailable::new(format!(
+                    None | Some(ApplyAnswer::Done) => Ok(()),
+                    Some(ApplyAnswer::Failed) => Err(Unavailable::new(format!(
                         "node {} cannot change its files, and keeps trying",
                         node.node_id
                     ))),

@@ -200,7 +200,7 @@ pub(crate) struct Claim {
 pub(crate) enum CopyState {
     /// The node has bytes with this checksum.
     Held(u32),
-    /// The bucket or a node of an older version has accepted a copy. Neither verifies it.
+    /// A copy that is not verified: that of the bucket, or one that a version before 0.2.0 has stored.
     Accepted,
     /// The copy is gone or damaged.
     Missing,

@@ -9,7 +9,7 @@ use crate::own_copies::Depth;
 use crate::plan::Nodes;
 use crate::repair::SCRUB_AGE;
 use crate::service::{CHUNK, Objects};
-use crate::wire::{STAYING, StorageAnswer, StorageCall};
+use crate::wire::{ConfirmCopies, IsStaying};
 use parking_lot::Mutex;
 use starling_cluster::member::{MemberId, MemberState};
 use starling_runtime::node_calls::{call_all, ids};
@@ -50,7 +50,7 @@ impl Objects {
     /// Copies the objects that no staying node has, and returns the rest. Call [`Self::set_leaving`] first.
     pub async fn evacuate(&self, done: &mut Evacuation) -> Unsecured {
         // Until the disk has been searched, it may have more than the catalog shows.
-        let is_unsearched = self.storage.folder().is_some() && self.import.borrow().searched.is_none();
+        let is_unsearched = self.storage.folder().is_some() && !self.import.borrow().is_searched;
         let unknown = self.pending_reports.load(Ordering::Acquire) + usize::from(is_unsearched);
         let nodes = self.nodes();
         let is_safe = |entry: &Entry| {
@@ -78,7 +78,7 @@ impl Objects {
             // Recordings are left to the repair, or each restart of a node would copy all of its recordings.
             let small = left.iter().filter(|it| it.kind() != Kind::Recording).map(|it| it.id.clone()).collect();
 
-            for node in staying.iter().filter(|node| nodes.older().all(|older| older != *node)) {
+            for node in &staying {
                 self.confirm_copies(node, &left, done).await;
                 left.retain(|entry| !done.0.contains_key(&entry.id));
             }
@@ -94,8 +94,7 @@ impl Objects {
 
             self.spread_without_me(small, done).await;
 
-            // Older nodes cannot store connection logs and transcripts, which must not prevent a rollback.
-            left.retain(|it| !done.0.contains_key(&it.id) && (!it.kind().is_part() || has_target(it)));
+            left.retain(|entry| !done.0.contains_key(&entry.id));
             let may_get_one = nodes.view.living().any(|member| member.state == MemberState::Suspect);
             lacks_target = !may_get_one && (!left.iter().all(has_target) || is_unsearched && staying.is_empty());
         }
@@ -134,8 +133,8 @@ impl Objects {
     async fn staying_nodes(&self) -> Vec<MemberId> {
         let view = self.nodes().view;
         let asked = ids(view.living().filter(|it| it.id != self.me && it.state == MemberState::Serving));
-        let answers = call_all(&asked, |node| self.call(node, StorageCall::List { folder: STAYING.into() })).await;
-        answers.answered.into_iter().filter(|it| matches!(it.1, StorageAnswer::Objects(_))).map(|it| it.0).collect()
+        let answers = call_all(&asked, |node| async move { self.call(node, IsStaying::default()).await.ok()? }).await;
+        answers.answered.into_iter().map(|(node, _)| node).collect()
     }
 
     /// A claim is not enough: its node may just have started with an empty disk.
@@ -146,7 +145,7 @@ impl Objects {
             .collect();
         for some in claimed.chunks(CHUNK) {
             let ids = some.iter().map(|entry| entry.id.clone()).collect();
-            let Some(StorageAnswer::Checksums(found)) = self.call(node, StorageCall::Confirm { ids }).await else {
+            let Ok(Some(found)) = self.call(node, ConfirmCopies { ids }).await else {
                 return;
             };
             let good = some

@@ -8,11 +8,8 @@ use crate::own_copies::Depth;
 use crate::reads::Source;
 use crate::reports::{described, parse};
 use crate::service::{CHUNK, Objects, now_ms};
-use crate::wire::{NodeCall, StorageAnswer, StorageCall};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use starling_runtime::calls::Unavailable;
-use starling_runtime::clock;
-use starling_runtime::node_calls::{call_living_node, silent};
 use starling_storage::{ObjectInfo, Store, failure};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,30 +20,20 @@ const SEARCH_INTERVAL: Duration = Duration::from_secs(6 * 3_600);
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// Time for which a list waits for a search.
 const SEARCH_WAIT: Duration = Duration::from_secs(3);
-/// Time for which an older node may still write after it was last seen.
-const LAST_WRITES: Duration = Duration::from_secs(15);
 const PARALLEL_READS: usize = 16;
 
 impl Objects {
     /// Waits until the catalog can be listed: it is complete, and has what older versions have written.
     ///
     /// # Errors
-    /// While objects are being imported, and if the storage or an older node does not answer.
+    /// While objects are being imported, and if the storage does not answer.
     pub async fn imported(&self) -> Result<(), Unavailable> {
         self.complete().await?;
-        self.nodes();
-        let now = clock::now();
         let mut progress = self.import.subscribe();
-        let since = progress.borrow().older_node.map(|seen| now.min(seen + LAST_WRITES));
-        if progress.borrow().searched < since {
-            self.needs_import.notify_one();
-        }
-
-        let is_done =
-            timeout(SEARCH_WAIT, progress.wait_for(|it| it.searched.is_some() && it.searched >= since)).await.is_ok();
+        let is_done = timeout(SEARCH_WAIT, progress.wait_for(|it| it.is_searched)).await.is_ok();
 
         // After an ordinary restart, the search finds nothing.
-        if is_done || since.is_none() && !progress.borrow().is_behind && self.catalog().after("").next().is_some() {
+        if is_done || !progress.borrow().is_behind && self.catalog().after("").next().is_some() {
             return Ok(());
         }
         Err(Unavailable::new("the stored files and reports have not all been read yet"))
@@ -54,11 +41,10 @@ impl Objects {
 
     pub(crate) async fn keep_imported(&self) {
         loop {
-            let started = clock::now();
             let is_done = self.search().await.is_ok();
             if is_done {
                 self.import.send_modify(|import| {
-                    import.searched = Some(started);
+                    import.is_searched = true;
                     import.is_behind = false;
                 });
             }
@@ -83,8 +69,7 @@ impl Objects {
             self.registry.publish_all(&Vec::from_iter(lost)).await;
         }
 
-        self.import_from_older(REPORTS).await?;
-        self.import_from_older(UPLOADS).await
+        Ok(())
     }
 
     /// Takes the objects that are in order out of `unseen`.
@@ -111,18 +96,6 @@ impl Objects {
             if let Some(store) = store {
                 self.import_all(store.list(folder).await.map_err(|error| failure("list", folder, &error))?, &source)
                     .await?;
-            }
-        }
-        self.import_from_older(folder).await
-    }
-
-    async fn import_from_older(&self, folder: &str) -> Result<(), Unavailable> {
-        let list = NodeCall::Storage { call: StorageCall::List { folder: folder.into() } };
-        for node in Vec::from_iter(self.nodes().older().cloned()) {
-            match call_living_node(&*self.cluster, &node, &list).await? {
-                Some(StorageAnswer::Objects(files)) => drop(self.import_all(files, &Source::Node(node)).await?),
-                Some(StorageAnswer::Failed) => return Err(silent(&node)),
-                _ => {}
             }
         }
         Ok(())
@@ -168,15 +141,12 @@ impl Objects {
             self.catalog().set_unchecked(id);
         }
 
-        match source {
-            Source::Disk if entry.is_held_by(self.name()) => {}
-            Source::Disk => {
-                self.apply(entry.clone());
-                // A failure of the bucket leaves the copy claimed, and the repair moves it later.
-                let _ = self.check(entry, Depth::Length).await;
-            }
-            Source::Bucket => drop(self.apply(entry.claimed(BUCKET, CopyState::Accepted, now_ms()))),
-            Source::Node(node) => drop(self.apply(entry.claimed(node.node_id.as_str(), CopyState::Accepted, now_ms()))),
+        if *source == Source::Bucket {
+            self.apply(entry.claimed(BUCKET, CopyState::Accepted, now_ms()));
+        } else if !entry.is_held_by(self.name()) {
+            self.apply(entry.clone());
+            // A failure of the bucket leaves the copy claimed, and the repair moves it later.
+            let _ = self.check(entry, Depth::Length).await;
         }
 
         Ok(Some((id.into(), self.entry(id) != known)))

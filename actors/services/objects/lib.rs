@@ -31,6 +31,8 @@ mod plan;
 mod quota;
 mod reads;
 mod recordings;
+#[cfg(test)]
+mod released_tests;
 mod repair;
 mod report_json;
 mod reports;
@@ -48,7 +50,7 @@ mod writes;
 
 pub use agreement::{ALONE_TIME, Retention, Vote};
 pub use attachments::{CaptionTrack, Captions, Chat, ChatMessage, Previews, Timeline};
-pub use catalog::{CATALOG, Catalog, Position, TOMBSTONE_KEPT_MS};
+pub use catalog::{Catalog, Position, TOMBSTONE_KEPT_MS};
 pub use chat_file::{ChatFile, NewFile};
 pub use conversion_queue::ConversionError;
 pub use conversions::is_office_document;
@@ -65,5 +67,5 @@ pub use service::{Objects, ObjectsConfig};
 pub use starling_actor_types::connection_log::{ConnectionEvent, ConnectionLog, Sample};
 pub use starling_actor_types::report::{Act, Attendance, Report, TrackUse};
 pub use starling_actor_types::shared_content::{Post, SharedContent};
-pub use wire::{NODE_CALL_TIMEOUT, StorageAnswer, StorageCall};
+pub use wire::{GetVote, KeepAnswer, KeepCopy, NODE_CALL_TIMEOUT};
 pub use writes::PutError;

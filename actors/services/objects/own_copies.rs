@@ -35,7 +35,7 @@ impl Objects {
             {
                 return Ok(Some((file.bytes, checksum)));
             }
-            // The checksum of a cut file, or of one that an older node is still sending, does not matter.
+            // The checksum of a cut file does not matter.
             _ if file.bytes < entry.bytes() && !entry.kind().is_report() => return Ok(Some((file.bytes, 0))),
             _ => {}
         }

@@ -136,11 +136,6 @@ impl Nodes {
         !self.zones.is_empty()
     }
 
-    /// The living nodes of versions without a catalog.
-    pub(crate) fn older(&self) -> impl Iterator<Item = &MemberId> {
-        self.view.living().filter(|member| member.predates_catalog()).map(|member| &member.id)
-    }
-
     /// The other nodes that may take a copy, the best first. A node that had one comes first, so that a damaged file is replaced.
     pub(crate) fn targets(&self, entry: &Entry) -> Vec<MemberId> {
         let mut targets = self.ranked(entry);
@@ -216,13 +211,7 @@ impl Nodes {
     }
 
     pub(crate) fn shortage(&self, entry: &Entry) -> Option<Shortage> {
-        // Older nodes claim nothing.
-        let may_be_unclaimed = entry.claims.is_empty() && self.older().next().is_some();
-        if entry.content.is_none()
-            || entry.is_held_by(BUCKET) && self.has_bucket
-            || entry.given_up() >= COPIES
-            || may_be_unclaimed
-        {
+        if entry.content.is_none() || entry.is_held_by(BUCKET) && self.has_bucket || entry.given_up() >= COPIES {
             return None;
         }
 
@@ -284,7 +273,6 @@ fn has_given_up(entry: &Entry, node: &MemberId) -> bool {
 fn can_hold(member: &Member, kind: Kind) -> bool {
     member.metadata.as_ref().is_some_and(|metadata| match kind {
         Kind::Recording => metadata.roles.contains(&Role::Record) || metadata.roles.contains(&Role::Transcode),
-        Kind::Connections | Kind::Transcript => metadata.has_catalog,
-        Kind::File | Kind::Report => true,
+        Kind::File | Kind::Report | Kind::Connections | Kind::Transcript => true,
     })
 }

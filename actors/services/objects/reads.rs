@@ -4,7 +4,7 @@ use crate::entry::{BUCKET, Entry};
 use crate::own_copies::Depth;
 use crate::plan::{Verdict, judge};
 use crate::service::Objects;
-use crate::wire::{PART_BYTES_MAX, StorageAnswer, StorageCall};
+use crate::wire::{PART_BYTES_MAX, PartAnswer, ReadPart};
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream, StreamExt};
 use starling_cluster::member::{MemberId, MemberState};
@@ -54,7 +54,7 @@ impl Objects {
         None
     }
 
-    /// All places, those with a claim first: a claim may be on its way, and older nodes make none.
+    /// All places, those with a claim first: a claim may be on its way.
     pub(crate) fn sources(&self, entry: &Entry) -> Vec<Source> {
         let view = self.nodes().view;
         let mut others: Vec<_> = view.living().filter(|member| member.id != self.me).collect();
@@ -79,12 +79,10 @@ impl Objects {
             Source::Disk if self.may_serve(entry).await => self.disk(entry.kind()),
             Source::Disk => None,
             Source::Node(node) => {
-                return match self.call(node, StorageCall::Read { key: entry.key.clone(), from }).await {
-                    Some(StorageAnswer::Part { bytes, length }) => {
-                        Ok(Some(ObjectPart { bytes: bytes.bytes(), length }))
-                    }
-                    Some(StorageAnswer::Nothing) => Ok(None),
-                    _ => Err(silent(node)),
+                return match self.call(node, ReadPart { key: entry.key.clone(), from }).await {
+                    Ok(PartAnswer::Part { bytes, length }) => Ok(Some(ObjectPart { bytes: bytes.bytes(), length })),
+                    Ok(PartAnswer::Absent) => Ok(None),
+                    Ok(PartAnswer::Failed) | Err(_) => Err(silent(node)),
                 };
             }
         };

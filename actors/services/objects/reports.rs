@@ -7,7 +7,7 @@ use crate::plan::{Verdict, judge};
 use crate::reads::{Source, no_copy};
 use crate::report_json::{decode, encode, matches_checksum};
 use crate::service::{Objects, now_ms};
-use crate::wire::{StorageAnswer, StorageCall, to_json};
+use crate::wire::{AddReport, ReportAnswer, to_json};
 use bytes::{Bytes, BytesMut};
 use futures_util::{StreamExt, stream};
 use starling_actor_types::connection_log::ConnectionLog;
@@ -203,13 +203,13 @@ impl Objects {
         self.secure(id).await
     }
 
-    pub(crate) async fn send_report(&self, report: &Report, to: &MemberId) -> bool {
-        matches!(self.call(to, StorageCall::Report { report: to_json(report) }).await, Some(StorageAnswer::Report(_)))
+    async fn send_report(&self, report: &Report, to: &MemberId) -> bool {
+        matches!(self.call(to, AddReport { report: to_json(report) }).await, Ok(ReportAnswer::Added(_)))
     }
 
     /// Stores the merge of this node's version, the catalog's, and a new one. The caller holds the lock.
     pub(crate) async fn rewrite_report(&self, id: &str, new: Option<Report>) -> Result<(), Unavailable> {
-        // A copy from an older node must not renew the retention.
+        // A report that arrives long after its room has ended must not renew the retention.
         let ended_ms = new.as_ref().map(|it| it.ended_ms).filter(|it| (1..now_ms() - 3_600_000).contains(it));
         let about = Description { kept_since_ms: ended_ms.unwrap_or(self.time().latest_ms), ..Description::default() };
         let entry = self.entry(id).unwrap_or_else(|| Entry::new(report_key(id), about));
@@ -283,9 +283,8 @@ impl Objects {
         let mut is_absent = entry.content.is_none();
         let mut other_version = None;
         for source in self.sources(entry) {
-            // The bucket and older nodes merge versions without the catalog.
+            // The bucket merges versions without the catalog.
             let is_bucket = source == Source::Bucket;
-            let is_unchecked = is_bucket || self.nodes().older().any(|it| source == Source::Node(it.clone()));
             let found = self.read_whole(entry, source).await;
             is_absent &= matches!(found, Ok(None));
 
@@ -293,10 +292,10 @@ impl Objects {
             // The report may have changed during the read.
             let wanted = [entry.content, self.entry(&entry.id).and_then(|it| it.content).or(entry.content)];
             let is_good = wanted.iter().any(|it| it.is_none_or(|it| it.checksum == Some(crc32fast::hash(&bytes))));
-            if (is_good || is_unchecked)
+            if (is_good || is_bucket)
                 && let Some(report) = parse(&entry.key, &bytes)
             {
-                if is_good || !is_bucket {
+                if is_good {
                     return Ok(Some((report, bytes)));
                 }
                 // A node that does not use the bucket yet may have written a later version.

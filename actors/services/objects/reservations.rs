@@ -3,7 +3,7 @@
 use crate::files::FileError;
 use crate::quota::{QuotaError, Reservation};
 use crate::service::{Objects, now_ms};
-use crate::wire::{StorageAnswer, StorageCall};
+use crate::wire::{Release, Reserve};
 use starling_cluster::member::{LinkState, MemberId};
 use starling_runtime::clock;
 use std::sync::Arc;
@@ -54,7 +54,7 @@ impl UploadSpace {
         Ok(())
     }
 
-    /// Asks the nodes in an order that is the same everywhere. Silent nodes and those of older versions are skipped.
+    /// Asks the nodes in an order that is the same everywhere. Silent nodes are skipped.
     pub(crate) async fn resize(&mut self, bytes: u64) -> Result<(), QuotaError> {
         let reservation = Reservation { bytes, ..self.reservation.clone() };
         let view = Arc::clone(&self.objects.cluster.view().borrow());
@@ -65,8 +65,8 @@ impl UploadSpace {
         let mut decision = None;
         for node in nodes.iter().take_while(|node| **node != self.objects.me) {
             self.grantor = Some(node.clone());
-            let call = StorageCall::Reserve { reservation: reservation.clone() };
-            if let Some(StorageAnswer::Reserved(answer)) = self.objects.call(node, call).await {
+            let call = Reserve { reservation: reservation.clone() };
+            if let Ok(Some(answer)) = self.objects.call(node, call).await {
                 decision = Some(answer);
                 break;
             }
@@ -96,7 +96,7 @@ impl Drop for UploadSpace {
 
         if grantor != self.objects.me {
             let objects = Arc::clone(&self.objects);
-            tokio::spawn(async move { objects.call(&grantor, StorageCall::Release { id }).await });
+            tokio::spawn(async move { objects.call(&grantor, Release { id }).await });
         }
     }
 }

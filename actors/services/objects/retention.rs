@@ -6,7 +6,7 @@ use crate::keys::{Kind, room_tag};
 use crate::plan::Reason;
 use crate::repair::RunningRooms;
 use crate::service::{Objects, now_ms};
-use crate::wire::{StorageAnswer, StorageCall};
+use crate::wire::GetVote;
 use starling_cluster::View;
 use starling_cluster::limits::CLOCK_SKEW_MS_MAX;
 use starling_cluster::member::MemberId;
@@ -64,11 +64,7 @@ impl Objects {
         loop {
             let seen = company(&view.borrow_and_update());
             let (asked, has_others) = &seen;
-            let answers = call_all(asked, |node| async move {
-                let Some(StorageAnswer::Vote(vote)) = self.call(node, StorageCall::Vote).await else { return None };
-                Some(vote)
-            })
-            .await;
+            let answers = call_all(asked, |node| async move { self.call(node, GetVote).await.ok() }).await;
 
             let votes = answers.answered.iter().map(|(_, vote)| *vote);
             self.agreement.lock().count(votes, *has_others, clock::now());

@@ -8,21 +8,20 @@ use crate::files::UploadLimits;
 use crate::keys::Kind;
 use crate::plan::{Measured, Nodes};
 use crate::quota::Reservations;
-use crate::wire::{NODE_CALL_TIMEOUT, NodeCall, StorageAnswer, StorageCall};
-use futures_util::future::BoxFuture;
+use crate::wire::NODE_CALL_TIMEOUT;
 use parking_lot::{Mutex, MutexGuard};
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::{ClusterHandle, IncomingMessage};
-use starling_protocol::livekit::EgressInfo;
+use starling_cluster::messaging::ClusterHandle;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock::{self, Calendar};
 use starling_runtime::node_calls::call_node;
+use starling_runtime::service::{CallError, Request};
 use starling_storage::{Storage, Store};
 use starling_tables::{PurgedTable, Registry, Replica, Table};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use tokio::sync::{Notify, OwnedMutexGuard, watch};
 
@@ -70,26 +69,20 @@ pub(crate) struct Verified {
 /// Progress of the searches for objects that the catalog lacks.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Import {
-    /// Start of the last complete search.
-    pub searched: Option<Instant>,
+    /// A search has been completed.
+    pub is_searched: bool,
     /// A search has found such objects, and has not ended.
     pub is_behind: bool,
-    /// When a node of an older version was last seen.
-    pub older_node: Option<Instant>,
 }
-
-type SendRecording = Box<dyn Fn(EgressInfo, MemberId) -> BoxFuture<'static, bool> + Send + Sync>;
 
 /// The objects of the cluster. [`Objects::run`] has to run beside all other calls.
 pub struct Objects {
     /// This node's storage.
     pub storage: Arc<Storage>,
-    /// Sends a recording to a node of an older version, and returns whether that has it.
-    pub send_to_older_node: OnceLock<SendRecording>,
     pub(crate) config: ObjectsConfig,
     pub(crate) cluster: Arc<dyn ClusterHandle>,
     pub(crate) me: MemberId,
-    pub(crate) registry: Registry<Catalog>,
+    pub(crate) registry: Arc<Registry<Catalog>>,
     pub(crate) agreement: Mutex<Agreement>,
     pub(crate) verified: Mutex<BTreeMap<String, Verified>>,
     pub(crate) reservations: Mutex<Reservations>,
@@ -129,7 +122,6 @@ impl Objects {
             storage,
             config,
             cluster,
-            send_to_older_node: OnceLock::new(),
             verified: Mutex::default(),
             reservations: Mutex::default(),
             conversions: ConversionQueue::default(),
@@ -150,7 +142,7 @@ impl Objects {
 
     /// The catalog, for erasures.
     pub fn table(&self) -> &dyn PurgedTable {
-        &self.registry
+        &*self.registry
     }
 
     /// Waits until the catalog has the rows of this node's database.
@@ -178,11 +170,6 @@ impl Objects {
             .ok_or_else(|| Unavailable::new("the storage has not accepted the change"))
     }
 
-    /// Answers a call about the catalog.
-    pub fn serve(&self, call: IncomingMessage) {
-        self.registry.serve(call);
-    }
-
     /// Goes through all entries and tombstones, and lets other tasks run in between.
     pub async fn select<T>(&self, mut pick: impl FnMut(&Entry) -> Option<T>) -> Vec<T> {
         let mut picked = Vec::new();
@@ -208,9 +195,6 @@ impl Objects {
         let view = Arc::clone(&self.cluster.view().borrow());
         let mut nodes = self.nodes.lock();
         nodes.update(view, clock::now());
-        if nodes.older().next().is_some() {
-            self.import.send_modify(|import| import.older_node = Some(clock::now()));
-        }
         nodes.clone()
     }
 
@@ -267,9 +251,8 @@ impl Objects {
         }
     }
 
-    /// `None` if the node does not answer in time.
-    pub(crate) async fn call(&self, node: &MemberId, call: StorageCall) -> Option<StorageAnswer> {
-        call_node(&*self.cluster, node, &NodeCall::Storage { call }, NODE_CALL_TIMEOUT).await
+    pub(crate) async fn call<R: Request>(&self, node: &MemberId, request: R) -> Result<R::Answer, CallError> {
+        call_node(&*self.cluster, node, &request, NODE_CALL_TIMEOUT).await
     }
 }
 

@@ -6,14 +6,13 @@ use crate::own_copies::Depth;
 use crate::plan::{COPIES, Nodes, Work};
 use crate::reads::Source;
 use crate::service::{Objects, now_ms};
-use crate::wire::{NodeCall, StorageAnswer, StorageCall, from_json, to_json};
+use crate::wire::{KeepAnswer, KeepCopy, from_json, to_json};
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
-use starling_cluster::limits::CALL_TIMEOUT_MAX;
 use starling_cluster::member::MemberId;
 use starling_runtime::calls::Unavailable;
-use starling_runtime::clock;
 use starling_runtime::node_calls::call_node;
+use starling_runtime::service::CallError;
 use starling_runtime::zones::{SECOND_COPY_WAIT, Spread, spread_within};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,6 +23,8 @@ const PARALLEL_COPIES: usize = 4;
 const FAILURES_MAX: u32 = 8;
 /// Time for which a request to keep an object waits for a transfer that is running.
 const BUSY_AFTER: Duration = Duration::from_secs(20);
+/// Time limit of such a request. The transfer goes on after it.
+const KEEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Objects {
     /// Makes the second copy of an object that was just written. Only a merge and a copy for another zone get several attempts.
@@ -98,21 +99,16 @@ impl Objects {
 
     /// Returns whether the node has a copy, and does not leave.
     async fn copy_to(&self, entry: &Entry, node: &MemberId) -> bool {
-        if self.nodes().older().any(|older| older == node) {
-            return self.copy_to_older(entry, node).await;
-        }
-
-        let call = NodeCall::Storage { call: StorageCall::Keep { entry: to_json(entry) } };
+        let request = KeepCopy { entry: to_json(entry) };
         let mut is_first = true;
         loop {
-            let started = clock::now();
-            match call_node(&*self.cluster, node, &call, CALL_TIMEOUT_MAX).await {
-                Some(StorageAnswer::Kept(kept)) => {
+            match call_node(&*self.cluster, node, &request, KEEP_TIMEOUT).await {
+                Ok(KeepAnswer::Kept(kept)) => {
                     return from_json(&kept).map(|kept| self.registry.merge(vec![kept])).is_some();
                 }
-                Some(StorageAnswer::Busy) => {}
+                Ok(KeepAnswer::Fetching) => {}
                 // A large object takes longer than a call may.
-                None if is_first && clock::now() > started + BUSY_AFTER => {}
+                Err(CallError::TimedOut { .. }) if is_first => {}
                 _ => return false,
             }
 
@@ -120,33 +116,13 @@ impl Objects {
         }
     }
 
-    async fn copy_to_older(&self, entry: &Entry, node: &MemberId) -> bool {
-        let is_accepted = if let Some((info, send)) = entry.egress().zip(self.send_to_older_node.get()) {
-            send(info, node.clone()).await
-        } else if entry.kind().is_report() {
-            let Some(report) = self.own_report(entry).await else { return false };
-            self.send_report(&report, node).await
-        } else {
-            let call = NodeCall::Storage { call: StorageCall::Copy { key: entry.key.clone() } };
-            call_node(&*self.cluster, node, &call, CALL_TIMEOUT_MAX).await == Some(StorageAnswer::Done)
-        };
-
-        if is_accepted {
-            self.registry.publish(entry.clone().claimed(node.node_id.as_str(), CopyState::Accepted, now_ms())).await;
-        }
-        is_accepted
-    }
-
-    /// Answers [`StorageCall::Keep`].
-    pub(crate) async fn keep(&self, from: &MemberId, entry: Entry) -> Result<StorageAnswer, Unavailable> {
+    /// Answers [`KeepCopy`].
+    pub(crate) async fn keep(&self, from: &MemberId, entry: Entry) -> Result<KeepAnswer, Unavailable> {
         let id = entry.id.clone();
-        let Ok(lock) = timeout(BUSY_AFTER, self.lock(&id)).await else { return Ok(StorageAnswer::Busy) };
+        let Ok(lock) = timeout(BUSY_AFTER, self.lock(&id)).await else { return Ok(KeepAnswer::Fetching) };
 
-        // An entry without content stands for an older node's file, which is not in the catalog yet.
         let current = || self.entry(&id).unwrap_or_else(|| entry.clone());
-        if entry.content.is_some() {
-            self.apply(entry.clone());
-        }
+        self.apply(entry.clone());
 
         self.check(current(), Depth::Checksum(Duration::ZERO)).await?;
         let entry = current();
@@ -162,6 +138,6 @@ impl Objects {
         drop(lock);
         let ids = [&id];
         tokio::join!(self.store_catalog(), self.announce(&ids)).0?;
-        Ok(StorageAnswer::Kept(to_json(&current())))
+        Ok(KeepAnswer::Kept(to_json(&current())))
     }
 }

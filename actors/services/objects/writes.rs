@@ -99,7 +99,7 @@ impl Objects {
         upload.finish().await.map_err(failed)?;
         self.verified.lock().remove(&entry.id);
 
-        // These let an older version, or a node that has lost the catalog, use the copy.
+        // These let a node that has lost the catalog use the copy.
         if entry.kind() == Kind::Recording {
             self.write_status(store, &entry).await.map_err(failed)?;
         } else if let Err(error) = store.backdate(&entry.key, entry.about.kept_since_ms.unsigned_abs()).await {

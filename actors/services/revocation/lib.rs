@@ -10,11 +10,12 @@ mod state;
 pub use state::{MeetingDates, Revocation, TooManyLinks};
 
 use crate::state::RevocationState;
-use starling_cluster::messaging::{ClusterHandle, IncomingMessage, Topic};
+use starling_cluster::messaging::ClusterHandle;
 use starling_protocol::RoomName;
 use starling_protocol::token::Claims;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
+use starling_runtime::service::Routes;
 use starling_storage::Storage;
 use starling_tables::{ExportedTable, Registry, Table};
 use std::sync::Arc;
@@ -27,9 +28,6 @@ const REVOCATION_WAIT: Duration = Duration::from_millis(250);
 /// Time that the start of a node waits for the storage. Then it is tried again later.
 const START_WAIT: Duration = Duration::from_secs(3);
 
-/// Topic of the calls between nodes.
-pub const REVOCATION: Topic = Topic(0x0600);
-
 /// Revocations that this node has stored.
 #[derive(Debug)]
 pub struct Revocations {
@@ -40,7 +38,7 @@ pub struct Revocations {
 impl Revocations {
     /// Reads the revocations from the storage, and starts the task that keeps other nodes and the storage up to date.
     pub async fn start(cluster: Arc<dyn ClusterHandle>, storage: &Storage) -> Arc<Self> {
-        let registry = Arc::new(Registry::new(cluster, storage));
+        let registry = Registry::new(cluster, storage);
         let running = Arc::clone(&registry);
         let task = tokio::spawn(async move { running.run().await });
         let _ = timeout(START_WAIT, registry.read()).await;
@@ -126,8 +124,8 @@ impl Revocations {
         Ok(())
     }
 
-    /// Answers the call of another node.
-    pub fn serve(&self, call: IncomingMessage) {
-        self.registry.serve(call);
+    /// Answers the other nodes.
+    pub fn register(&self, routes: &mut Routes) {
+        self.registry.register(routes);
     }
 }

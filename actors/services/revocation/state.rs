@@ -1,13 +1,11 @@
 //! Revocations of tokens and of meeting links, as a table.
 
 use crate::excess::excess;
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use starling_cluster::messaging::Topic;
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
 use starling_protocol::token::Claims;
 use starling_protocol::{ParticipantIdentity, RoomName};
-use starling_runtime::encoding::{decode, encode};
 use starling_tables::Table;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -238,12 +236,6 @@ fn key(room: &RoomName, identity: &ParticipantIdentity, link: &str) -> String {
     format!("{}:{room}{}:{identity}{link}", room.len(), identity.len())
 }
 
-/// The call of older versions: one byte of version, then MessagePack with field names. The answer is a `bool`.
-#[derive(Debug, Serialize, Deserialize)]
-enum LegacyCall {
-    Revoke { revocations: Vec<Revocation> },
-}
-
 /// All revocations on this node.
 #[derive(Debug, Default)]
 pub(crate) struct RevocationState {
@@ -313,7 +305,7 @@ impl Table for RevocationState {
     type Entry = Revocation;
 
     const NAME: &str = "revoked tokens and links";
-    const TOPIC: Topic = crate::REVOCATION;
+    const TOPIC: Topic = Topic(0x0600);
     const KEY: &str = "revocations";
     const LEGACY_FILE: &str = "meetings/withdrawn.json";
     const BATCH_MAX: usize = 500;
@@ -352,14 +344,6 @@ impl Table for RevocationState {
 
     fn excess(&self) -> Vec<String> {
         excess(&self.revocations)
-    }
-
-    fn legacy_call(revocations: &[Revocation]) -> Option<Bytes> {
-        encode(&LegacyCall::Revoke { revocations: revocations.to_vec() }).ok()
-    }
-
-    fn read_legacy_call(body: &[u8]) -> Option<Vec<Revocation>> {
-        decode(body).ok().map(|LegacyCall::Revoke { revocations }| revocations)
     }
 }
 

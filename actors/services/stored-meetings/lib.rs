@@ -16,12 +16,13 @@ pub use settings::{Change, Settings, TITLE_CHARS_MAX};
 pub use table::TooManyMeetings;
 
 use starling_access::{Alias, Relation, User};
-use starling_cluster::messaging::{ClusterHandle, MessageHandler};
+use starling_cluster::messaging::ClusterHandle;
 use starling_protocol::RoomName;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
+use starling_runtime::service::Routes;
 use starling_storage::Storage;
-use starling_tables::{Calls, ExportedTable, Registry, Table, next_version};
+use starling_tables::{ExportedTable, Registry, next_version};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,14 +32,9 @@ use table::{StoredMeetingTable, USE_INTERVAL_MS};
 /// Meetings of other owners in the lists of a co-owner; beyond them the oldest are left out.
 const CO_OWNED_MAX: usize = 1_000;
 
-/// Takes the calls about stored meetings out of the messages of other nodes.
-pub fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Calls) {
-    starling_tables::divert_calls(StoredMeetingTable::TOPIC, rest)
-}
-
 /// This node's copy of the stored meetings.
 #[derive(Debug)]
-pub struct StoredMeetings(Registry<StoredMeetingTable>);
+pub struct StoredMeetings(Arc<Registry<StoredMeetingTable>>);
 
 impl StoredMeetings {
     /// An empty copy, which [`Self::run`] fills.
@@ -46,14 +42,14 @@ impl StoredMeetings {
         Arc::new(Self(Registry::new(cluster, storage)))
     }
 
+    /// Answers the other nodes.
+    pub fn register(&self, routes: &mut Routes) {
+        self.0.register(routes);
+    }
+
     /// Exchanges the meetings with the other nodes and the storage, and never returns.
-    pub async fn run(self: Arc<Self>, mut calls: Calls) {
-        let serve = async {
-            while let Some(call) = calls.recv().await {
-                self.0.serve(call);
-            }
-        };
-        tokio::join!(serve, self.0.run());
+    pub async fn run(self: Arc<Self>) {
+        self.0.run().await;
     }
 
     /// Waits until a meeting that this node lacks does not exist.
@@ -78,7 +74,7 @@ impl StoredMeetings {
 
     /// The table, for backups.
     pub fn table(&self) -> &dyn ExportedTable {
-        &self.0
+        &*self.0
     }
 
     /// The title of a room's meeting, unless that was created after this time.

@@ -11,7 +11,7 @@ pub enum StreamCall {
     Find,
     /// Compose it, according to this encoded `EgressInfo`.
     Start(Blob),
-    /// Check whether the node has [`Self::Continue`]. Released nodes do not answer.
+    /// 0.3.0 sends this before [`Self::Continue`], and needs any answer.
     CanContinue,
     /// Like [`Self::Start`], for a stream with segments or images that another node still composes. Their numbers continue after those
     /// of that node.

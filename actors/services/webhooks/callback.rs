@@ -56,7 +56,7 @@ impl Callback {
         };
         let event = PendingWebhook { id: self.id, event: Blob::of(&event), ..PendingWebhook::default() };
 
-        Waiting { room_name: self.room, is_in_room: false, copied_to: None, event }
+        Waiting { room_name: self.room, is_in_room: false, event }
     }
 }
 

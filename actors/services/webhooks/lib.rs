@@ -6,13 +6,11 @@
 //! - `order`: order of events between nodes
 //! - `callback`: requests of integrations
 //! - `erasure`: drops the events about an erased meeting or person
-//! - `legacy`: copies for released nodes
 
 mod attempts;
 mod callback;
 mod config;
 mod erasure;
-mod legacy;
 mod order;
 mod queue;
 mod sender;
@@ -25,8 +23,8 @@ mod tests;
 pub use callback::Callback;
 pub use config::{Webhook, WebhookFilter};
 pub use erasure::QueuedEvent;
+pub use order::OrderAnswer;
 pub use queue::{EarlierEvents, OrderQuery, RoomStage, WebhookMessage, WebhookQueue};
 pub use sender::{WebhookError, WebhookSender, check_webhooks, is_https, url_problem};
-pub use service::{WEBHOOK, Webhooks};
+pub use service::Webhooks;
 pub use starling_room_logic::requested_webhooks;
-pub use table::WEBHOOK_TABLE;

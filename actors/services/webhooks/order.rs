@@ -4,30 +4,36 @@
 
 use crate::attempts::Progress;
 use crate::queue::{EarlierEvents, OrderQuery, RoomStage, WebhookMessage};
-use crate::service::{WEBHOOK, Webhooks};
+use crate::service::Webhooks;
 use crate::state::Phase;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::{CallError, Unreadable};
 use starling_protocol::RoomName;
-use starling_runtime::encoding::{decode, encode};
-use starling_runtime::node_calls::{Reply, answer, call_all, other_nodes};
+use starling_runtime::node_calls::{call_all, call_any_node, other_nodes};
+use starling_runtime::requests;
+use starling_runtime::service::{CallRejection, Handler, Service, Topic};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// Time for a node to answer. A frozen node delays each `room_started` by this time, until it counts as dead.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 
-#[derive(Debug, Default, Serialize, Deserialize)]
-struct OrderAnswer {
+const ORDER: Service = Service::new("order of webhooks", Topic(0x0700));
+
+requests! {
+    ORDER;
+    OrderQuery() -> OrderAnswer;
+}
+
+/// The answer to an [`OrderQuery`].
+#[derive(Debug, Serialize, Deserialize)]
+pub struct OrderAnswer {
     /// Events that the node is sending.
     earlier: EarlierEvents,
     /// Nodes for which it keeps a copy of such events.
     copies_of: BTreeSet<MemberId>,
     /// The delivery of [`OrderQuery::event_id`].
-    #[serde(default)]
     progress: Progress,
 }
 
@@ -82,48 +88,32 @@ impl Webhooks {
 
     /// `None` if the node is silent.
     async fn ask_node(&self, node: &MemberId, query: &OrderQuery) -> Option<OrderAnswer> {
-        if *node == self.me {
-            return Some(self.answer_order_query(query.clone()).await);
-        }
-        match self.cluster.call(node, WEBHOOK, encode(query).ok()?, QUERY_TIMEOUT).await {
-            Ok(body) => Some(decode(&body).unwrap_or_default()),
-            // Older nodes do not have this call.
-            Err(CallError::Unreadable { .. }) => Some(OrderAnswer::default()),
-            Err(_) => None,
-        }
+        call_any_node(&*self.cluster, self, node, query.clone(), QUERY_TIMEOUT).await.ok()
     }
 
-    /// Looks at the copies, then at the sender's queues: in the order in which events of a lost node pass through them.
-    fn answer_order_query(&self, query: OrderQuery) -> impl Future<Output = OrderAnswer> + use<> {
+    /// Looks at the table, then at the sender's queues: in the order in which events of a lost node pass through them.
+    fn start_query(&self, query: OrderQuery) -> (BTreeSet<MemberId>, oneshot::Receiver<EarlierEvents>) {
         let before_ms = query.created_ms.saturating_add(i64::from(query.stage == RoomStage::Finished));
-        let outbox = self.outbox();
+        let _no_adoption_meanwhile = self.outbox();
         let table = self.registry.table();
         let stored =
             table.waiting().filter(|(_, it)| it.room_name == query.room_name && it.event.room_created_ms < before_ms);
-        let senders = stored.map(|(entry, _)| &entry.sender).chain(outbox.copies.senders(&query.room_name, before_ms));
-        let copies_of = senders.cloned().collect();
+        let copies_of = stored.map(|(entry, _)| entry.sender.clone()).collect();
 
-        let attempts = Arc::clone(&self.attempts);
-        let request = query.event_id.clone().map(|id| (id, query.url.clone()));
         let (reply, earlier) = oneshot::channel();
         self.queue.push(WebhookMessage::Query { query, reply });
-        async move {
-            // After its reply, the sender begins no request for a room that has left.
-            let earlier = earlier.await.unwrap_or_default();
-            let progress = request.map(|(id, url)| attempts.lock().progress(&id, &url)).unwrap_or_default();
-            OrderAnswer { earlier, copies_of, progress }
-        }
+        (copies_of, earlier)
     }
+}
 
-    /// Answers the call of another node.
-    pub fn serve(&self, body: &[u8], reply: Reply) -> impl Future<Output = ()> + use<> {
-        let found = decode(body).map(|query| self.answer_order_query(query));
-        async move {
-            let body = match found {
-                Ok(found) => encode(&found.await),
-                Err(error) => Err(error),
-            };
-            answer(Some(reply), body.map_err(|error| Unreadable { why: error.to_string() }));
-        }
+impl Handler<OrderQuery> for Webhooks {
+    async fn handle(&self, _: &MemberId, query: OrderQuery) -> Result<OrderAnswer, CallRejection> {
+        let request = query.event_id.clone().map(|id| (id, query.url.clone()));
+        let (copies_of, earlier) = self.start_query(query);
+
+        // After its reply, the sender begins no request for a room that has left.
+        let earlier = earlier.await.unwrap_or_default();
+        let progress = request.map(|(id, url)| self.attempts.lock().progress(&id, &url)).unwrap_or_default();
+        Ok(OrderAnswer { earlier, copies_of, progress })
     }
 }

@@ -1,21 +1,20 @@
 //! Connects the outbox to the table, the other nodes and the sender.
 
 use crate::attempts::Attempts;
-use crate::queue::{WebhookMessage, WebhookQueue};
+use crate::queue::{OrderQuery, WebhookMessage, WebhookQueue};
 use crate::state::{Effects, Outbox, Phase};
 use crate::table::{Entry, EventTable};
 use futures_util::FutureExt;
 use parking_lot::{Mutex, MutexGuard};
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::{ClusterHandle, IncomingMessage, Topic, Urgency};
+use starling_cluster::messaging::ClusterHandle;
 use starling_jobs::Reach;
 use starling_media_types::id::RoomKey;
 use starling_room_logic::PendingWebhook;
 use starling_runtime::clock;
-use starling_runtime::encoding::{decode, encode};
 use starling_runtime::ids::Numbers;
-use starling_runtime::node_calls::count_dropped;
 use starling_runtime::reach::SharedReach;
+use starling_runtime::service::Routes;
 use starling_storage::Storage;
 use starling_tables::Registry;
 use std::sync::Arc;
@@ -23,9 +22,6 @@ use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
 use tokio::task::coop::unconstrained;
 use tokio::time::{sleep, timeout};
-
-/// Topic of the calls about the order of events, and of the casts of released nodes.
-pub const WEBHOOK: Topic = Topic(0x0700);
 
 /// Time for which a starting node looks for others before it adopts events.
 const JOIN_WAIT: Duration = Duration::from_secs(3);
@@ -61,7 +57,7 @@ impl Webhooks {
         // Unrelated nodes in development mode share a folder, and must not adopt each other's events.
         let is_own = storage.database().is_some() || storage.shared().is_some();
         let none = Storage::default();
-        let registry = Arc::new(Registry::new(Arc::clone(&cluster), if is_own { storage } else { &none }));
+        let registry = Registry::new(Arc::clone(&cluster), if is_own { storage } else { &none });
         Self {
             queue: WebhookQueue::default(),
             cluster,
@@ -90,18 +86,10 @@ impl Webhooks {
         let _ = timeout(SENDER_WAIT, published).await;
     }
 
-    /// Answers another node's call about the table.
-    pub fn serve_table(&self, call: IncomingMessage) {
-        self.registry.serve(call);
-    }
-
-    /// Handles the cast of a released node.
-    pub fn receive(&self, from: &MemberId, body: &[u8]) {
-        match decode(body).map(|message| self.outbox().copies.receive(from, message)) {
-            Ok(true) => {}
-            Ok(false) => count_dropped("overload"),
-            Err(_) => count_dropped("unreadable"),
-        }
+    /// Answers the other nodes, about the table and about the order of events.
+    pub fn register(self: &Arc<Self>, routes: &mut Routes) {
+        self.registry.register(routes);
+        routes.add::<OrderQuery>(self);
     }
 
     /// Gives all undelivered events to the other nodes, and adopts no more.
@@ -166,7 +154,7 @@ impl Webhooks {
     fn update(&self, step: impl FnOnce(&mut Outbox, &EventTable, &Reach) -> Effects) -> Vec<Entry> {
         // The lock is held until the sender has the adopted events, so that an `OrderQuery` finds them in one of both places.
         let mut outbox = self.outbox();
-        let Effects { entries, casts, adopted, yielded, unstored } =
+        let Effects { entries, adopted, yielded, unstored } =
             step(&mut outbox, &self.registry.table(), &self.reach.get());
         if !entries.is_empty() {
             self.registry.merge(entries.clone());
@@ -180,14 +168,6 @@ impl Webhooks {
         yielded
             .into_iter()
             .for_each(|(room_name, ids)| self.queue.push(WebhookMessage::Stop { room_name: room_name.into(), ids }));
-        for (to, message) in casts {
-            if !matches!(
-                encode(&message).map(|body| self.cluster.cast(&to, WEBHOOK, Urgency::Needed, body)),
-                Ok(Ok(()))
-            ) {
-                tracing::debug!(%to, "cannot send the copy of a webhook");
-            }
-        }
 
         if unstored > 0 {
             tracing::warn!(

@@ -1,8 +1,7 @@
 //! The events that this node sends, what the table should say about them, and which events of lost nodes it adopts. Without I/O.
 
-use crate::legacy::{BackupMessage, COPIES_MAX, Copies};
 use crate::table::{Entry, EventTable, State, Waiting};
-use starling_cluster::member::{Member, MemberId};
+use starling_cluster::member::MemberId;
 use starling_jobs::policy::WEBHOOKS;
 use starling_jobs::{Effect, Job, Jobs, Owner, Reach};
 use starling_media_types::id::RoomKey;
@@ -26,13 +25,6 @@ fn is_sending(reach: &Reach, member: &MemberId) -> bool {
     reach.loss(&WEBHOOKS, member).is_none()
 }
 
-/// The released node for copies, while no other node has the table.
-fn backup(reach: &Reach) -> Option<&MemberId> {
-    let mut others = reach.view().living().filter(|member| member.id != *reach.me());
-    let first = others.next().filter(|member| member.predates_catalog())?;
-    others.all(Member::predates_catalog).then_some(&first.id)
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Phase {
     /// Other nodes may not be known yet, nor what they have delivered.
@@ -45,7 +37,6 @@ pub(crate) enum Phase {
 pub(crate) struct Effects {
     /// Changes of the table. They must be merged before the next [`Outbox::reconcile`].
     pub(crate) entries: Vec<Entry>,
-    pub(crate) casts: Vec<(MemberId, BackupMessage)>,
     /// Events of lost nodes, in their order.
     pub(crate) adopted: Vec<PendingWebhook>,
     /// Ids of events that another node sends or has sent, by room name.
@@ -69,7 +60,6 @@ struct OwnEvent {
 pub(crate) struct Outbox {
     me: MemberId,
     pub(crate) phase: Phase,
-    pub(crate) copies: Copies,
     own: BTreeMap<String, OwnEvent>,
     /// Events that have left `own` since the last reconciliation.
     ended: BTreeMap<String, State>,
@@ -82,7 +72,6 @@ impl Outbox {
         Self {
             me,
             phase: Phase::Starting,
-            copies: Copies::default(),
             own: BTreeMap::new(),
             ended: BTreeMap::new(),
             last_queued_us: 0,
@@ -106,7 +95,7 @@ impl Outbox {
         }
         self.ended.remove(&id);
         self.last_queued_us = (self.last_queued_us + 1).max(now_ms * 1_000);
-        let waiting = Waiting { room_name, is_in_room: true, copied_to: None, event };
+        let waiting = Waiting { room_name, is_in_room: true, event };
         let own = OwnEvent { room, urls, waiting, queued_at: now, queued_us: self.last_queued_us, was_refused: false };
         self.own.entry(id).or_insert(own);
     }
@@ -141,7 +130,6 @@ impl Outbox {
 
         let mut effects = Effects::default();
         self.write_waiting(Some(room), table, reach, &mut effects);
-        effects.casts = effects.entries.iter().flat_map(|entry| backup_messages(table, entry)).collect();
         effects
     }
 
@@ -165,15 +153,10 @@ impl Outbox {
             }
         }
 
-        effects.casts = effects.entries.iter().flat_map(|entry| backup_messages(table, entry)).collect();
         effects
     }
 
     fn adopt(&mut self, table: &EventTable, reach: &Reach, effects: &mut Effects) {
-        if self.phase != Phase::Stopping {
-            effects.adopted = self.copies.take_lost(|member| is_sending(reach, member));
-        }
-
         let is_here = |id: &str| self.own.contains_key(id) || self.ended.contains_key(id);
         let mut lost =
             Vec::from_iter(table.waiting().filter(|(it, _)| !is_sending(reach, &it.sender) && !is_here(&it.id)));
@@ -185,11 +168,7 @@ impl Outbox {
 
         for id in starts.into_iter().filter_map(Effect::started) {
             let Some(waiting) = table.entry(&id).and_then(Entry::waiting) else { continue };
-            if waiting.copied_to.as_ref().is_some_and(|backup| is_sending(reach, backup)) {
-                self.end(&id, State::HandedOver);
-            } else {
-                effects.adopted.push(waiting.event.clone());
-            }
+            effects.adopted.push(waiting.event.clone());
         }
     }
 
@@ -207,11 +186,9 @@ impl Outbox {
 
     fn write_waiting(&mut self, only: Option<RoomKey>, table: &EventTable, reach: &Reach, effects: &mut Effects) {
         let mut bytes: usize = table.waiting().map(|(_, waiting)| waiting.size()).sum();
-        let backup = if self.own.len() <= COPIES_MAX { backup(reach) } else { None };
         let is_stopping = self.phase == Phase::Stopping;
         let chosen = self.own.iter_mut().filter(|(_, own)| only.is_none_or(|room| own.room == room));
         for (id, OwnEvent { waiting, queued_at, queued_us, was_refused, .. }) in chosen {
-            waiting.copied_to = if waiting.is_in_room { None } else { backup.cloned() };
             let known = table.entry(id);
             let is_due = match known.map(|known| (&known.state, &known.sender)) {
                 Some((State::Waiting(stored), sender)) if *sender == self.me => **stored != *waiting,
@@ -244,16 +221,4 @@ impl Outbox {
 fn job<'a>(entry: &'a Entry, waiting: &Waiting) -> Job<'a> {
     let wait = if waiting.is_in_room { FAILOVER_WAIT } else { Duration::ZERO };
     Job { wait, ..Job::new(&entry.id, Owner::Claim { epoch: 0, member: &entry.sender }) }
-}
-
-/// The casts that update the copies at released nodes after a change.
-fn backup_messages(table: &EventTable, entry: &Entry) -> impl Iterator<Item = (MemberId, BackupMessage)> {
-    let room = entry.queued_us.unsigned_abs();
-    let backup_of = |entry: &Entry| entry.waiting()?.copied_to.clone();
-    let former = table.entry(&entry.id).and_then(backup_of).filter(|it| Some(it) != backup_of(entry).as_ref());
-    let keep = |(to, waiting): (_, &Waiting)| (to, BackupMessage::Keep { room, events: vec![waiting.event.clone()] });
-    former
-        .map(|to| (to, BackupMessage::Forget { room }))
-        .into_iter()
-        .chain(backup_of(entry).zip(entry.waiting()).map(keep))
 }

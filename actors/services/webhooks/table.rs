@@ -13,9 +13,6 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::hash::Hash;
 
-/// Topic of the calls about the table.
-pub const WEBHOOK_TABLE: Topic = Topic(0x0701);
-
 /// Lifetime of an entry. A tombstone lasts as long as the event that an old disk could bring back.
 const LIFETIME_MS: i64 = 30 * 24 * 3_600_000;
 const TOMBSTONES_MAX: usize = 20_000;
@@ -38,7 +35,7 @@ pub(crate) struct Entry {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum State {
     Waiting(Box<Waiting>),
-    /// The room has taken the event to another node, or a released node sends it.
+    /// The room has taken the event to another node.
     HandedOver,
     /// No URL needs another attempt. This is final.
     Done,
@@ -49,8 +46,6 @@ pub(crate) struct Waiting {
     pub(crate) room_name: RoomName,
     /// Whether a running room has the event too, and brings it to its next host.
     pub(crate) is_in_room: bool,
-    /// The released node that sends the event if the sender is lost.
-    pub(crate) copied_to: Option<MemberId>,
     #[serde(serialize_with = "to_base64", deserialize_with = "from_base64")]
     pub(crate) event: PendingWebhook,
 }
@@ -89,7 +84,7 @@ impl Table for EventTable {
     type Entry = Entry;
 
     const NAME: &str = "webhook events";
-    const TOPIC: Topic = WEBHOOK_TABLE;
+    const TOPIC: Topic = Topic(0x0701);
     const KEY: &str = "webhook_events";
     const BATCH_MAX: usize = 200;
 

@@ -1,6 +1,5 @@
 //! Outboxes of several nodes around one table.
 
-use crate::legacy::{BackupMessage, COPIES_MAX, Copies};
 use crate::state::{Effects, FAILOVER_WAIT, Outbox, Phase, WRITE_DELAY};
 use crate::table::{EventTable, State};
 use starling_cluster::View;
@@ -24,7 +23,6 @@ fn event(id: &str) -> PendingWebhook {
 struct Cluster {
     nodes: [Outbox; 3],
     living: Vec<usize>,
-    released: Option<usize>,
     table: EventTable,
     now: Instant,
 }
@@ -34,13 +32,8 @@ impl Cluster {
     fn new() -> Self {
         let mut nodes = [0, 1, 2].map(|node| Outbox::new(member(node)));
         nodes.iter_mut().for_each(|node| node.phase = Phase::Running);
-        let mut cluster = Self {
-            nodes,
-            living: vec![0, 1, 2],
-            released: None,
-            table: EventTable::default(),
-            now: starling_runtime::clock::now(),
-        };
+        let mut cluster =
+            Self { nodes, living: vec![0, 1, 2], table: EventTable::default(), now: starling_runtime::clock::now() };
         cluster.add(0, ["z", "a"].map(event));
         cluster
     }
@@ -57,8 +50,7 @@ impl Cluster {
     }
 
     fn reach(&self, node: usize) -> Reach {
-        let metadata =
-            |node| NodeMetadata { has_catalog: self.released != Some(node), ..NodeMetadata::new(member(node)) };
+        let metadata = |node| NodeMetadata::new(member(node));
         let mut view = View::of_serving(member(node), [0, 1, 2].map(metadata));
         for (_, dead) in view.members.values_mut().enumerate().filter(|(node, _)| !self.living.contains(node)) {
             dead.state = MemberState::Dead;
@@ -180,34 +172,4 @@ fn an_event_beyond_the_limit_is_reported_once_and_written_when_there_is_space() 
     cluster.deliver(0, "00");
     assert_eq!((effects.unstored, cluster.step(0).unstored), (1, 0));
     assert_eq!(cluster.step(0).entries[0].id, "97");
-}
-
-#[test]
-fn a_released_node_gets_copies_while_no_other_has_the_table() {
-    let mut cluster = Cluster::new();
-    let mut copies = Copies::default();
-    cluster.released = Some(1);
-    assert_eq!(cluster.close(0).casts, []);
-
-    cluster.set_living(&[0, 1]);
-    let kept = cluster.step(0).casts;
-    cluster.deliver(0, "z");
-    for (to, message) in kept.into_iter().chain(cluster.step(0).casts) {
-        assert!(to == member(1) && copies.receive(&member(0), message));
-    }
-    assert_eq!(
-        [true, false, false].map(|is_sending| copies.take_lost(|_| is_sending)),
-        [vec![], vec![event("a")], vec![]]
-    );
-
-    cluster.set_living(&[1, 2]);
-    assert_eq!((cluster.step(2).adopted, cluster.table.waiting().count()), (vec![], 0));
-}
-
-#[test]
-fn a_released_node_at_its_limit_can_update_its_copies_and_displaces_no_other() {
-    let mut copies = Copies::default();
-    let keep = |room| BackupMessage::Keep { room, events: vec![event("a")] };
-    assert_eq!((0..2_000).filter(|room| copies.receive(&member(0), keep(*room))).count(), COPIES_MAX);
-    assert!(copies.receive(&member(0), keep(0)) && copies.receive(&member(1), keep(0)));
 }

@@ -1,5 +1,5 @@
 //! Foundation of all actors: the clock, one timer for each actor, calls with a time limit, counted mailboxes, ids, log
-//! spans, settings that change while the node runs, the encoding of messages between nodes, and the spread of copies over zones.
+//! spans, settings that change while the node runs, typed calls between nodes, and the spread of copies over zones.
 
 pub mod alarm;
 
@@ -12,6 +12,7 @@ pub mod journal;
 pub mod mailbox;
 pub mod node_calls;
 pub mod reach;
+pub mod service;
 pub mod simulation;
 pub mod span;
 pub mod steady_clock;

@@ -1,19 +1,13 @@
 //! Calls from a service of this node to the same service of another node.
 
 use crate::calls::{CALL_TIMEOUT, REQUEST_WAIT_MAX, Unavailable};
-use crate::encoding;
-use bytes::Bytes;
+use crate::encoding::WireError;
+use crate::service::{Handler, Request, decode_answer, encode_request};
 use futures_util::future::join_all;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use starling_cluster::member::{Member, MemberId};
-use starling_cluster::messaging::{ClusterHandle, Topic, Unreadable};
+use starling_cluster::messaging::{CallError, ClusterHandle};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::oneshot;
-
-/// Topic of all calls between services, and of relayed sessions. `relay::wire::Call` in `actors/node` lists the calls.
-pub const RELAY: Topic = Topic(0x0200);
 
 /// Pause before a call that has failed is sent again.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -64,31 +58,57 @@ pub fn ids<'a>(members: impl IntoIterator<Item = &'a Member>) -> Vec<MemberId> {
     members.into_iter().map(|member| member.id.clone()).collect()
 }
 
-/// Calls a service of another node; `None` if it does not answer in time.
-pub async fn call_node<A: DeserializeOwned>(
+/// Sends a request to another node.
+///
+/// # Errors
+/// [`CallError`] if there is no answer.
+pub async fn call_node<R: Request>(
     cluster: &dyn ClusterHandle,
     node: &MemberId,
-    call: &impl Serialize,
+    request: &R,
     timeout: Duration,
-) -> Option<A> {
-    let body = encoding::encode(call).ok()?;
-    let answer = cluster.call(node, RELAY, body, timeout).await;
-    let answer = answer.inspect_err(|error| tracing::debug!(%node, %error, "a call to another node failed")).ok()?;
-    encoding::decode(&answer).ok()
+) -> Result<R::Answer, CallError> {
+    let unsupported = |error: WireError| CallError::Unsupported { to: node.clone(), why: error.to_string() };
+    let body = encode_request(request).map_err(unsupported)?;
+    let answer = cluster.call(node, R::SERVICE.topic, body, timeout).await;
+    let answer = answer.and_then(|answer| decode_answer::<R>(&answer).map_err(unsupported));
+    answer.inspect_err(|error| log_failure(R::SERVICE.name, R::NAME, error))
+}
+
+fn log_failure(service: &str, request: Option<&str>, error: &CallError) {
+    tracing::debug!(service, request, %error, "a call to another node failed");
+}
+
+/// Sends a request to any node. At this node, `own` answers it, without the time limit.
+///
+/// # Errors
+/// As [`call_node`].
+pub async fn call_any_node<R: Request>(
+    cluster: &dyn ClusterHandle,
+    own: &impl Handler<R>,
+    node: &MemberId,
+    request: R,
+    timeout: Duration,
+) -> Result<R::Answer, CallError> {
+    let is_own = cluster.view().borrow().me == *node;
+    if is_own {
+        return own.handle(node, request).await.map_err(|rejection| rejection.into_error(node));
+    }
+    call_node(cluster, node, &request, timeout).await
 }
 
 /// Repeats a call that changes nothing until the node answers; `None` once the node is dead.
 ///
 /// # Errors
 /// [`Unavailable`] if the node stays alive and silent for [`REQUEST_WAIT_MAX`].
-pub async fn call_living_node<A: DeserializeOwned>(
+pub async fn call_living_node<R: Request>(
     cluster: &dyn ClusterHandle,
     node: &MemberId,
-    call: &(impl Serialize + Sync),
-) -> Result<Option<A>, Unavailable> {
+    request: &R,
+) -> Result<Option<R::Answer>, Unavailable> {
     let answered = async {
         loop {
-            if let Some(answer) = call_node(cluster, node, call, CALL_TIMEOUT).await {
+            if let Ok(answer) = call_node(cluster, node, request, CALL_TIMEOUT).await {
                 return answer;
             }
             tokio::time::sleep(RETRY_PAUSE).await;
@@ -109,19 +129,4 @@ pub async fn call_living_node<A: DeserializeOwned>(
 #[must_use]
 pub fn silent(node: &MemberId) -> Unavailable {
     Unavailable::new(format!("node {} does not answer", node.node_id))
-}
-
-/// Receives the answer to a call.
-pub type Reply = oneshot::Sender<Result<Bytes, Unreadable>>;
-
-/// Sends an answer, unless the caller has stopped waiting.
-pub fn answer(reply: Option<Reply>, body: Result<Bytes, Unreadable>) {
-    if let Some(reply) = reply {
-        let _ = reply.send(body);
-    }
-}
-
-/// Counts a message of another node that is not handled.
-pub fn count_dropped(reason: &'static str) {
-    metrics::counter!("starling_relay_messages_dropped_total", "reason" => reason).increment(1);
 }

@@ -1,10 +1,12 @@
 //! Comparison of messages that a released version wrote with what the current code reads and writes. Tests of the crates with messages
 //! between nodes include this file.
+#![allow(dead_code, reason = "each crate uses a part")]
 
 use serde::de::{DeserializeOwned, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
-use starling_runtime::encoding::{decode, encode};
+use starling_runtime::encoding::{WireError, decode, encode};
+use starling_runtime::service::{Request, decode_answer, decode_request, encode_answer, encode_request};
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -29,8 +31,22 @@ fn bytes(digits: &str) -> Vec<u8> {
 
 /// What is missing or different after a message was decoded and encoded again.
 pub(crate) fn lost<T: DeserializeOwned + Serialize>(released: &[u8]) -> Option<String> {
-    match decode::<T>(released) {
-        Ok(message) => missing(&tree(released), &tree(&encode(&message).expect("a body")), ""),
+    compare(released, decode::<T>(released).and_then(|message| encode(&message)))
+}
+
+/// The same for a request.
+pub(crate) fn lost_of_request<R: Request>(released: &[u8]) -> Option<String> {
+    compare(released, decode_request::<R>(released).and_then(|request| encode_request(&request)))
+}
+
+/// The same for the answer to a request.
+pub(crate) fn lost_of_answer<R: Request>(released: &[u8]) -> Option<String> {
+    compare(released, decode_answer::<R>(released).and_then(|answer| encode_answer::<R>(&answer)))
+}
+
+fn compare(released: &[u8], today: Result<impl AsRef<[u8]>, WireError>) -> Option<String> {
+    match today {
+        Ok(today) => missing(&tree(released), &tree(today.as_ref()), ""),
         Err(error) => Some(error.to_string()),
     }
 }

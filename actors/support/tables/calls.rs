@@ -1,41 +1,61 @@
-//! Takes the calls about a table out of the messages of other nodes.
+//! Requests between the copies of a table. Each table is a service with its own topic.
 
-use starling_cluster::member::MemberId;
-use starling_cluster::messaging::{IncomingMessage, MessageHandler, Topic};
-use starling_runtime::node_calls::count_dropped;
-use std::sync::Arc;
-use tokio::sync::mpsc;
+use crate::digest::Digest;
+use crate::table::Table;
+use serde::{Deserialize, Serialize};
+use starling_runtime::service::{Request, Service};
+use std::marker::PhantomData;
 
-/// Further calls are dropped, and their senders repeat them.
-const WAITING_CALLS_MAX: usize = 1_024;
-
-/// Calls of other nodes that wait for a service.
-pub type Calls = mpsc::Receiver<IncomingMessage>;
-
-#[derive(Debug)]
-struct Diverter {
-    topic: Topic,
-    calls: mpsc::Sender<IncomingMessage>,
-    rest: Arc<dyn MessageHandler>,
+/// Merges entries into the receiver's copy.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Merge {
+    /// A JSON list.
+    pub entries: String,
+    /// The receiver now has all that the sender has.
+    pub is_last: bool,
 }
 
-impl MessageHandler for Diverter {
-    fn handle_message(&self, inbound: IncomingMessage) {
-        if inbound.topic != self.topic {
-            self.rest.handle_message(inbound);
-        } else if self.calls.try_send(inbound).is_err() {
-            count_dropped("overload");
-        }
-    }
+/// Compares the copies. The answer is that of [`Transfer::request`](crate::digest::Transfer::request).
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Compare {
+    pub digest: Digest,
+}
 
-    fn link_lost(&self, member: &MemberId) {
-        self.rest.link_lost(member);
+/// Makes the receiver compare its copy with the caller's again, and send what differs.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct SyncAgain;
+
+/// One of these requests, for the table `T`.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(transparent, bound(serialize = "R: Serialize", deserialize = "R: Deserialize<'de>"))]
+pub(crate) struct About<T, R> {
+    pub request: R,
+    table: PhantomData<fn() -> T>,
+}
+
+impl<T, R> From<R> for About<T, R> {
+    fn from(request: R) -> Self {
+        Self { request, table: PhantomData }
     }
 }
 
-/// Takes the messages of one topic out of those for `rest`.
-#[must_use]
-pub fn divert_calls(topic: Topic, rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Calls) {
-    let (calls, receiver) = mpsc::channel(WAITING_CALLS_MAX);
-    (Arc::new(Diverter { topic, calls, rest }), receiver)
+impl<T: Table> Request for About<T, Merge> {
+    const SERVICE: Service = Service::new(T::KEY, T::TOPIC);
+    const NAME: Option<&'static str> = Some("Merge");
+
+    type Answer = bool;
+}
+
+impl<T: Table> Request for About<T, Compare> {
+    const SERVICE: Service = Service::new(T::KEY, T::TOPIC);
+    const NAME: Option<&'static str> = Some("Compare");
+
+    type Answer = Option<Vec<u8>>;
+}
+
+impl<T: Table> Request for About<T, SyncAgain> {
+    const SERVICE: Service = Service::new(T::KEY, T::TOPIC);
+    const NAME: Option<&'static str> = Some("SyncAgain");
+
+    type Answer = bool;
 }

@@ -9,7 +9,7 @@
 //! - `purge`: removes the earlier values of entries from all of these
 //! - `export`: a table as JSON, for backups
 //! - `digest`: finds the parts in which two copies differ
-//! - `calls`: takes the calls about a table out of the messages of other nodes
+//! - `calls`: the requests between its copies
 
 mod calls;
 mod digest;
@@ -24,7 +24,6 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use calls::{Calls, divert_calls};
 pub use export::ExportedTable;
 pub use purge::PurgedTable;
 pub use registry::Registry;

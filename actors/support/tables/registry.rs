@@ -1,5 +1,6 @@
 //! Keeps a table the same on all nodes.
 
+use crate::calls::{About, Compare, Merge, SyncAgain};
 use crate::digest::{Digest, Transfer, entries_of};
 use crate::persistence::Persistence;
 use crate::replica::Replica;
@@ -8,14 +9,14 @@ use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::{Mutex, MutexGuard};
-use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::{CallError, ClusterHandle, IncomingMessage, Unreadable};
+use starling_cluster::messaging::ClusterHandle;
 use starling_runtime::calls::Unavailable;
-use starling_runtime::node_calls::{answer, ids, other_nodes, silent};
+use starling_runtime::clock;
+use starling_runtime::node_calls::{call_node, ids, other_nodes, silent};
+use starling_runtime::service::{CallError, CallRejection, Handler, Request, Routes};
 use starling_runtime::steady_clock::SteadyClock;
 use starling_runtime::zones::{SECOND_COPY_WAIT, Spread, spread_within};
-use starling_runtime::{clock, encoding};
 use starling_storage::Storage;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,17 +35,6 @@ const ALL_TABLES_WAIT: Duration = Duration::from_secs(2);
 const START_WAIT: Duration = Duration::from_secs(5);
 /// Time in which another node has to send the entries that this one lacks.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(10);
-
-/// A request to another node.
-#[derive(Debug, Serialize, Deserialize)]
-enum Call {
-    /// Merge these entries, given as JSON. `is_last`: the receiver now has all that the sender has. The answer is `true`.
-    Merge { entries: String, is_last: bool },
-    /// Compare the tables. The answer is that of [`Transfer::request`].
-    Compare { digest: Digest },
-    /// Compare the table with the caller's again, and send what differs. The answer is `true`.
-    SyncAgain,
-}
 
 /// Progress of the exchange with the other nodes and the storage.
 #[derive(Debug, Default)]
@@ -81,8 +71,14 @@ pub struct Registry<T> {
 
 impl<T: Table> Registry<T> {
     /// An empty table, which [`Self::run`] fills.
-    pub fn new(cluster: Arc<dyn ClusterHandle>, storage: &Storage) -> Self {
-        Self::with(cluster, Persistence::of(storage))
+    pub fn new(cluster: Arc<dyn ClusterHandle>, storage: &Storage) -> Arc<Self> {
+        Self::with_retention(cluster, storage, Duration::ZERO)
+    }
+
+    /// Like [`Self::new`], but keeps each entry for this much longer than [`Table::has_expired`] does, for tables whose retention is a
+    /// setting.
+    pub fn with_retention(cluster: Arc<dyn ClusterHandle>, storage: &Storage, retention: Duration) -> Arc<Self> {
+        Arc::new(Self { retention, ..Self::with(cluster, Persistence::of(storage)) })
     }
 
     pub(crate) fn with(cluster: Arc<dyn ClusterHandle>, persistence: Persistence) -> Self {
@@ -99,10 +95,11 @@ impl<T: Table> Registry<T> {
         }
     }
 
-    /// Keeps each entry for this much longer than [`Table::has_expired`] does, for tables whose retention is a setting.
-    #[must_use]
-    pub fn with_retention(self, retention: Duration) -> Self {
-        Self { retention, ..self }
+    /// Answers the other copies of the table.
+    pub fn register(self: &Arc<Self>, routes: &mut Routes) {
+        routes.add::<About<T, Merge>>(self);
+        routes.add::<About<T, Compare>>(self);
+        routes.add::<About<T, SyncAgain>>(self);
     }
 
     /// The time for [`Table::has_expired`].
@@ -190,13 +187,12 @@ impl<T: Table> Registry<T> {
         timeout(START_WAIT, waiting).await.map_err(error)
     }
 
-    /// Waits until this node has all changes that another one has now. Older versions cannot be asked, and count as done.
+    /// Waits until this node has all changes that another one has now. A node without the table counts as done.
     pub(crate) async fn catch_up(&self, source: &MemberId) -> Result<(), Unavailable> {
-        let call = encoding::encode(&Call::SyncAgain).map_err(|error| Unavailable::new(error.to_string()))?;
         self.exchange.lock().received.remove(source);
-        match self.cluster.call(source, T::TOPIC, call, CALL_TIMEOUT).await {
+        match self.call(source, SyncAgain).await {
             Ok(_) => {}
-            Err(CallError::Unreadable { .. }) => return Ok(()),
+            Err(CallError::Unsupported { .. }) => return Ok(()),
             Err(_) => return Err(silent(source)),
         }
 
@@ -280,30 +276,11 @@ impl<T: Table> Registry<T> {
         outside.is_empty()
     }
 
-    /// Answers the call of another node.
-    pub fn serve(&self, IncomingMessage { from, body, reply, .. }: IncomingMessage) {
-        if let Some(entries) = T::read_legacy_call(&body) {
-            self.receive(from, entries, false);
-            // An older node does not store all that it sends.
-            self.persistence.request();
-            return answer(reply, encoding::encode(&true).map_err(|error| Unreadable { why: error.to_string() }));
-        }
-
-        let body = encoding::decode(&body).ok().and_then(|call| match call {
-            Call::Merge { entries, is_last } => {
-                self.receive(from, serde_json::from_str(&entries).ok()?, is_last);
-                encoding::encode(&true).ok()
-            }
-            Call::Compare { digest } => {
-                let own = self.digest();
-                encoding::encode(&self.exchange.lock().transfer.request(&from, &digest, &own, clock::now())).ok()
-            }
-            Call::SyncAgain => {
-                self.exchange.lock().synced.remove(&from);
-                encoding::encode(&true).ok()
-            }
-        });
-        answer(reply, body.ok_or_else(|| Unreadable { why: format!("unknown call about {}", T::NAME) }));
+    async fn call<R>(&self, to: &MemberId, request: R) -> Result<<About<T, R> as Request>::Answer, CallError>
+    where
+        About<T, R>: Request,
+    {
+        call_node(&*self.cluster, to, &About::<T, R>::from(request), CALL_TIMEOUT).await
     }
 
     fn receive(&self, from: MemberId, entries: Vec<T::Entry>, is_last: bool) {
@@ -358,26 +335,20 @@ impl<T: Table> Registry<T> {
             exchange.synced.extend(others.iter().cloned());
         }
 
-        let compare = Call::Compare { digest: self.digest() };
+        let digest = self.digest();
         let send = async |to: MemberId| {
             let mut delivery = Delivery { exchange: &self.exchange, to: &to, is_acknowledged: false };
-            let Some(entries) = self.entries_for(&to, &compare).await else { return };
-            delivery.is_acknowledged =
-                self.send_all(&to, &entries).await && self.send(&to, &[], "[]".into(), true).await;
+            let Some(entries) = self.entries_for(&to, digest.clone()).await else { return };
+            delivery.is_acknowledged = self.send_all(&to, &entries).await && self.send(&to, "[]".into(), true).await;
         };
         join_all(others.into_iter().map(send)).await;
     }
 
     /// The entries that a node may lack; `None` if it does not answer, or is receiving those of another node.
-    async fn entries_for(&self, to: &MemberId, compare: &Call) -> Option<Vec<T::Entry>> {
-        match self.cluster.call(to, T::TOPIC, encoding::encode(compare).ok()?, CALL_TIMEOUT).await {
-            Ok(answer) => {
-                let parts = encoding::decode::<Option<Vec<u8>>>(&answer).ok()??;
-                Some(entries_of(&**self.table(), &parts))
-            }
-            Err(CallError::Unreadable { .. }) if !T::PREDATES_DIGESTS => Some(Vec::new()),
-            // Older versions cannot compare.
-            Err(CallError::Unreadable { .. }) => Some(self.table().entries().cloned().collect()),
+    async fn entries_for(&self, to: &MemberId, digest: Digest) -> Option<Vec<T::Entry>> {
+        match self.call(to, Compare { digest }).await {
+            Ok(parts) => Some(entries_of(&**self.table(), &parts?)),
+            Err(CallError::Unsupported { .. }) => Some(Vec::new()),
             Err(_) => None,
         }
     }
@@ -389,7 +360,7 @@ impl<T: Table> Registry<T> {
             let Ok(json) = serde_json::to_string(batch) else { return false };
             if json.len() > BATCH_BYTES_MAX && batch.len() > 1 {
                 batches.extend(batch.chunks(batch.len() / 2));
-            } else if !self.send(to, batch, json, false).await {
+            } else if !self.send(to, json, false).await {
                 return false;
             }
         }
@@ -398,19 +369,40 @@ impl<T: Table> Registry<T> {
     }
 
     /// Returns whether the node has answered.
-    async fn send(&self, to: &MemberId, entries: &[T::Entry], json: String, is_last: bool) -> bool {
-        let Ok(call) = encoding::encode(&Call::Merge { entries: json, is_last }) else { return false };
-        match self.cluster.call(to, T::TOPIC, call, CALL_TIMEOUT).await {
+    async fn send(&self, to: &MemberId, entries: String, is_last: bool) -> bool {
+        match self.call(to, Merge { entries, is_last }).await {
             Ok(_) => true,
-            // Older versions do not have this table, or have a call of their own for it.
-            Err(CallError::Unreadable { .. }) => {
+            // The node's version does not have this table.
+            Err(CallError::Unsupported { .. }) => {
                 self.exchange.lock().received.insert(to.clone());
-                let Some(call) = T::legacy_call(entries) else { return true };
-                let answer = self.cluster.call(to, T::TOPIC, call, CALL_TIMEOUT).await;
-                matches!(answer, Ok(_) | Err(CallError::Unreadable { .. }))
+                true
             }
             Err(_) => false,
         }
+    }
+}
+
+impl<T: Table> Handler<About<T, Merge>> for Registry<T> {
+    async fn handle(&self, from: &MemberId, About { request, .. }: About<T, Merge>) -> Result<bool, CallRejection> {
+        let entries = serde_json::from_str(&request.entries);
+        let entries =
+            entries.map_err(|error| CallRejection::Unsupported(format!("unreadable {}: {error}", T::NAME)))?;
+        self.receive(from.clone(), entries, request.is_last);
+        Ok(true)
+    }
+}
+
+impl<T: Table> Handler<About<T, Compare>> for Registry<T> {
+    async fn handle(&self, from: &MemberId, about: About<T, Compare>) -> Result<Option<Vec<u8>>, CallRejection> {
+        let own = self.digest();
+        Ok(self.exchange.lock().transfer.request(from, &about.request.digest, &own, clock::now()))
+    }
+}
+
+impl<T: Table> Handler<About<T, SyncAgain>> for Registry<T> {
+    async fn handle(&self, from: &MemberId, _: About<T, SyncAgain>) -> Result<bool, CallRejection> {
+        self.exchange.lock().synced.remove(from);
+        Ok(true)
     }
 }
 
@@ -430,16 +422,5 @@ impl Drop for Delivery<'_> {
         if !self.is_acknowledged {
             self.exchange.lock().synced.remove(self.to);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn calls_of_nodes_without_digests_stay_readable() {
-        let call = encoding::encode(&serde_json::json!({ "Merge": { "entries": "[]", "is_last": true } })).unwrap();
-        assert!(matches!(encoding::decode(&call), Ok(Call::Merge { is_last: true, .. })));
     }
 }

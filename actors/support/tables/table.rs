@@ -1,6 +1,5 @@
 //! The contract of a replicated table, and the versions of its changes.
 
-use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use starling_cluster::messaging::Topic;
@@ -26,8 +25,6 @@ pub trait Table: Default + Send + 'static {
     const LEGACY_FILE: &str = "";
     /// Entries in one message, unless they are large.
     const BATCH_MAX: usize = 50;
-    /// Whether a node that cannot compare digests may have this table. Otherwise such a node is not sent all entries.
-    const PREDATES_DIGESTS: bool = true;
 
     /// The key of an entry.
     fn id(entry: &Self::Entry) -> Cow<'_, str>;
@@ -52,16 +49,6 @@ pub trait Table: Default + Send + 'static {
 
     /// Keys of the entries that go before they expire, because the table has too many of their kind.
     fn excess(&self) -> Vec<String>;
-
-    /// The call with these entries for older versions that have a protocol of their own for this table.
-    fn legacy_call(_entries: &[Self::Entry]) -> Option<Bytes> {
-        None
-    }
-
-    /// The entries of such a call.
-    fn read_legacy_call(_body: &[u8]) -> Option<Vec<Self::Entry>> {
-        None
-    }
 }
 
 /// The keys of all entries except the `limit` with the latest times.

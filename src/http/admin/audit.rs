@@ -3,12 +3,12 @@
 use super::answer::{Answer, COMMON, answer};
 use super::authentication::Viewer;
 use super::object_search::{PAGE_DEFAULT, page_size};
-use crate::audit::{AuditAction, AuditEntry, AuditFilter};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use axum::extract::{Query, State};
 use axum::http::Uri;
 use serde::{Deserialize, Serialize};
+use starling_audit::{AuditAction, AuditEntry, AuditFilter};
 use std::sync::Arc;
 use utoipa::{IntoParams, ToSchema};
 

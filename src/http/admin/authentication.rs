@@ -1,7 +1,6 @@
 //! Authentication for the admin API: by a token with the claim `admin`, by the cookie of a login, or, with the
 //! development key, by a connection from this machine.
 
-use crate::ended_logins::LoginStamp;
 use crate::http::cookies::Cookie;
 use crate::http::logins::admin_account;
 use crate::http::passwords::PasswordFingerprint;
@@ -14,6 +13,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
 use starling_access::{AdminAction, AdminRole};
+use starling_logins::LoginStamp;
 use starling_protocol::token::{self, Claims};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};

@@ -2,7 +2,6 @@
 
 use super::answer::{Answer, COMMON, answer};
 use super::authentication::{Administrator, Operator};
-use crate::audit::{AuditAction, AuditEvent, admin_actor};
 use crate::backup::export::export;
 use crate::backup::import::{Restored, import};
 use crate::http::refusal::Refusal;
@@ -12,6 +11,7 @@ use axum::extract::{ConnectInfo, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, TryStreamExt};
+use starling_audit::{AuditAction, AuditEvent, admin_actor};
 use starling_objects::PutError;
 use starling_runtime::journal::{EventFacts, EventKind};
 use starling_tables::ExportedTable;

@@ -3,8 +3,6 @@
 
 use super::authentication::{Administrator, Operator};
 use super::body::DrainBody;
-use super::queries::drain_of;
-use crate::audit::{AuditAction, AuditEvent, admin_actor};
 use crate::http::door::request_key;
 use crate::http::json_body::read_json;
 use crate::http::refusal::Refusal;
@@ -13,9 +11,11 @@ use axum::body::Bytes;
 use axum::extract::{ConnectInfo, FromRequest, FromRequestParts, Path, RawPathParams, Request};
 use axum::response::{IntoResponse, Response};
 use serde::de::DeserializeOwned;
-use starling_node::NodeCall;
+use starling_audit::{AuditAction, AuditEvent, admin_actor};
+use starling_node::DrainProgress;
 use starling_protocol::id::NodeId;
 use starling_runtime::journal::{EventFacts, EventKind};
+use starling_runtime::service::Request as NodeRequest;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
@@ -104,10 +104,14 @@ impl<Body> ChangeRequest<Body> {
     ///
     /// # Errors
     /// [`Refusal`] if the node is unknown or does not answer.
-    pub(super) async fn call_node(&self, call: NodeCall, action: &str) -> Result<DrainBody, Refusal> {
-        let progress = drain_of(&self.state, &self.target, call).await?;
+    pub(super) async fn call_node(
+        &self,
+        request: impl NodeRequest<Answer = DrainProgress>,
+        action: &str,
+    ) -> Result<DrainBody, Refusal> {
+        let progress = self.state.services()?.operator.call(&self.target, request).await?;
         self.record(action, node_facts(&self.target));
-        Ok(progress)
+        Ok(DrainBody::of(&progress))
     }
 }
 

@@ -1,7 +1,6 @@
 //! Requests of the admin API that change something. Any node accepts them for the whole cluster, repeating one is
 //! harmless, and the journal records each with the user's name.
 
-use super::all_nodes::ask_all;
 use super::answer::{Answer, COMMON, answer};
 use super::body::{
     Done, DrainBody, DrainRequest, Empty, ForgottenBody, MoveRequest, MovedBody, RecordingBody, RolesBody, RolesRequest,
@@ -13,7 +12,7 @@ use crate::http::transcripts::repeat_transcript;
 use crate::http::watch::find;
 use starling_cluster::member::Member;
 use starling_egress::EgressFilter;
-use starling_node::{DrainPlan, ForgetOutcome, NodeAnswer, NodeCall, OperatorError};
+use starling_node::{Cordon, Drain, DrainPlan, Forget, ForgetOutcome, OperatorError, SetRoles, Undrain};
 use starling_protocol::id::NodeId;
 use starling_protocol::livekit as lk;
 use starling_protocol::{ParticipantIdentity, RoomName};
@@ -31,7 +30,7 @@ use std::time::Duration;
 pub(super) async fn drain(change: ChangeRequest<DrainRequest>) -> Answer {
     let deadline = change.body.deadline_s.map_or(change.state.drain_deadline, Duration::from_secs);
     let plan = DrainPlan { deadline, notice: None, keeps_websockets: false, is_scale_in: change.body.scale_in };
-    answer(change.call_node(NodeCall::Drain(plan), "drain").await?)
+    answer(change.call_node(Drain(plan), "drain").await?)
 }
 
 /// Cancels a drain: the node accepts rooms again, and keeps those that have not moved.
@@ -39,7 +38,7 @@ pub(super) async fn drain(change: ChangeRequest<DrainRequest>) -> Answer {
     params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = DrainBody), (status = "default", description = COMMON)))]
 pub(super) async fn undrain(change: ChangeRequest<Empty>) -> Answer {
-    answer(change.call_node(NodeCall::Undrain, "undrain").await?)
+    answer(change.call_node(Undrain, "undrain").await?)
 }
 
 /// Keeps a node from accepting new rooms; its rooms stay.
@@ -47,7 +46,7 @@ pub(super) async fn undrain(change: ChangeRequest<Empty>) -> Answer {
     params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = DrainBody), (status = "default", description = COMMON)))]
 pub(super) async fn cordon(change: ChangeRequest<Empty>) -> Answer {
-    answer(change.call_node(NodeCall::Cordon(true), "cordon").await?)
+    answer(change.call_node(Cordon(true), "cordon").await?)
 }
 
 /// Lets a cordoned node accept new rooms again.
@@ -55,7 +54,7 @@ pub(super) async fn cordon(change: ChangeRequest<Empty>) -> Answer {
     params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = DrainBody), (status = "default", description = COMMON)))]
 pub(super) async fn uncordon(change: ChangeRequest<Empty>) -> Answer {
-    answer(change.call_node(NodeCall::Cordon(false), "uncordon").await?)
+    answer(change.call_node(Cordon(false), "uncordon").await?)
 }
 
 /// Sets the roles of a node until its process ends. Without the role `room` it gets no new rooms; its rooms stay.
@@ -66,7 +65,7 @@ pub(super) async fn roles(change: ChangeRequest<RolesRequest>) -> Answer {
     let roles = change.body.roles.clone().ok_or_else(|| Refusal::Body("roles are missing".into()))?;
     let wanted = roles.iter().map(|role| (*role).into()).collect();
     let names = roles.iter().map(|role| role.as_str()).collect::<Vec<_>>().join(", ");
-    change.call_node(NodeCall::Roles(wanted), &format!("roles {names}")).await?;
+    change.call_node(SetRoles(wanted), &format!("roles {names}")).await?;
     answer(RolesBody { node_id: change.target.clone(), roles })
 }
 
@@ -89,9 +88,7 @@ async fn forget_everywhere(state: &HttpState, name: &str) -> Result<Vec<String>,
         return Err(OperatorError::Alive { node, by: view.me.node_id.clone() }.into());
     }
 
-    let read = |answer| if let NodeAnswer::Forgotten(it) = answer { Some(it) } else { None };
-    let call = |_: &_| Some(NodeCall::Forget { node: node.clone() });
-    let answers = ask_all(&*services.rooms, ids(view.living()), call, read).await;
+    let answers = services.operator.call_each(&ids(view.living()), |_| Forget { node: node.clone() }).await;
     if let Some((by, _)) = answers.answered.iter().find(|(_, outcome)| *outcome == ForgetOutcome::Alive) {
         return Err(OperatorError::Alive { node, by: by.node_id.clone() }.into());
     }

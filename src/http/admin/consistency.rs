@@ -1,13 +1,11 @@
 //! Routes that show whether the nodes have enough copies of each object, and the same settings.
 
-use super::all_nodes::ask_all;
 use super::answer::{Answer, COMMON, answer};
 use super::authentication::Monitor;
-use crate::http::meetings::co_owners::PRIVATE_SETTING;
 use crate::http::state::HttpState;
 use axum::extract::State;
 use serde::Serialize;
-use starling_node::{NodeAnswer, NodeCall};
+use starling_node::GetSettings;
 use starling_objects::Shortage;
 use starling_runtime::node_calls::ids;
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,7 +70,7 @@ pub(super) async fn storage(monitor: Monitor, State(state): State<Arc<HttpState>
 struct SettingsBody {
     /// For each such setting, the groups of nodes that have the same value.
     differing: BTreeMap<String, Vec<Vec<String>>>,
-    /// Nodes that did not answer, or whose version cannot.
+    /// Nodes that did not answer.
     missing: Vec<String>,
 }
 
@@ -81,17 +79,11 @@ struct SettingsBody {
 pub(super) async fn settings(_: Monitor, State(state): State<Arc<HttpState>>) -> Answer {
     let services = state.services()?;
     let view = Arc::clone(&services.view.borrow());
-    let read = |answer| if let NodeAnswer::Settings(it) = answer { Some(it) } else { None };
-    let call = |node: &_| (!view.alive(node)?.predates_catalog()).then_some(NodeCall::Settings);
-    let answers = ask_all(&*services.rooms, ids(view.living()), call, read).await;
+    let answers = services.operator.call_each(&ids(view.living()), |_| GetSettings).await;
     let mut values = BTreeMap::<String, BTreeMap<String, Vec<String>>>::new();
     let missing = answers.missing();
 
-    for (node, mut hashes) in answers.answered {
-        // A released node lacks the setting, and makes every user a host.
-        if state.meetings.config.private {
-            hashes.entry(PRIVATE_SETTING.into()).or_default();
-        }
+    for (node, hashes) in answers.answered {
         for (setting, hash) in hashes {
             values.entry(setting).or_default().entry(hash).or_default().push(node.node_id.to_string());
         }

@@ -2,7 +2,6 @@
 
 use super::answer::{Answer, COMMON, answer};
 use super::authentication::Operator;
-use crate::audit::{AuditAction, AuditEvent, admin_actor};
 use crate::http::json_body::read_json;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
@@ -12,6 +11,7 @@ use axum::http::{HeaderMap, header};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
 use serde::Serialize;
+use starling_audit::{AuditAction, AuditEvent, admin_actor};
 use starling_integrations::bigbluebutton::{
     BigBlueButton, Failure, ImportState, ImportStatus, OldMeeting, OldRecording,
 };

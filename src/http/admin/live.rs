@@ -219,7 +219,7 @@ async fn read_cluster(
 ) {
     let view = Arc::clone(&services.view.borrow());
     let (overview, (entries, _)) =
-        tokio::join!(services.rooms.cluster_rooms(), journal(&*services.rooms, &view, last_events, None));
+        tokio::join!(services.rooms.cluster_rooms(), journal(&services.operator, &view, last_events, None));
     update_rooms(rooms, &overview);
 
     let listed = view.members.values().filter(|member| member.is_listed());

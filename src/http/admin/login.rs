@@ -3,7 +3,6 @@
 use super::answer::COMMON;
 use super::authentication::{Administrator, COOKIE, Monitor, confirm, read_claims, read_request};
 use super::body::{Identity, Login};
-use crate::audit::{AuditAction, AuditEvent, admin_actor};
 use crate::http::clock;
 use crate::http::cookies::Cookie;
 use crate::http::json_body::read_json;
@@ -16,6 +15,7 @@ use axum::body::Bytes;
 use axum::extract::{ConnectInfo, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
+use starling_audit::{AuditAction, AuditEvent, admin_actor};
 use starling_protocol::token;
 use starling_runtime::journal::{EventFacts, EventKind};
 use std::net::{IpAddr, SocketAddr};

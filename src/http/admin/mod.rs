@@ -1,7 +1,6 @@
 //! `/admin/api/v1`: the API of the admin page and of the command line. Every node answers for the whole cluster. One
 //! list defines both the routes and their OpenAPI document.
 
-mod all_nodes;
 mod answer;
 mod audit;
 mod authentication;

@@ -3,13 +3,12 @@
 use super::answer::{Answer, COMMON, answer};
 use super::body::Empty;
 use super::change_request::ChangeRequest;
-use crate::audit::AuditAction;
-use crate::http::meetings::co_owners::require_ownership;
 use crate::http::meetings::presence::{demote_link_hosts, visits_of};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use serde::{Deserialize, Serialize};
 use starling_access::{Alias, email_name};
+use starling_audit::AuditAction;
 use starling_protocol::RoomName;
 use starling_runtime::journal::EventFacts;
 use starling_stored_meetings::{StoredMeeting, StoredMeetings};
@@ -82,7 +81,6 @@ pub(super) async fn offboard(change: ChangeRequest<OffboardingRequest>) -> Answe
     let names: BTreeSet<String> =
         request.email.as_deref().map(email_name).into_iter().chain([account.clone()]).collect();
     let co_owner_removed = rooms_where(stored, |meeting| !meeting.co_owners().is_disjoint(&names));
-    require_ownership(state, "offboarding").await?;
 
     if !request.dry_run {
         // The logins end first, so that the user cannot create further meetings or join again.

@@ -4,12 +4,12 @@
 use super::object_search::involves;
 use super::person_name::{ANY_APPLICATION_USER, PersonName, names_application, of_identity};
 use super::room_search::{of_ingress, revoked_tokens, unfinished_recordings};
-use crate::erasure::{Name, Subject, meeting_of};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use serde::Deserialize;
+use starling_erasure::{Name, Subject, meeting_of};
 use starling_integrations::bigbluebutton::{BigBlueButton, account, is_meeting_room, user_in};
 use starling_meeting::Caller;
 use starling_meeting::method::AttendanceMethod;

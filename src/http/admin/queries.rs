@@ -1,6 +1,5 @@
 //! Requests of the admin API that only read.
 
-use super::all_nodes::ask_all;
 use super::answer::{Answer, COMMON, answer};
 use super::authentication::{Monitor, Viewer};
 use super::body::{
@@ -11,12 +10,14 @@ use super::titles::title_of;
 use crate::http::access;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::room_backend::RoomBackend;
 use axum::extract::{Path, State};
 use axum::http::Uri;
 use serde_json::Value;
 use starling_cluster::View;
-use starling_node::{NodeAnswer, NodeCall, RoomCall, Unavailable};
+use starling_node::{
+    ActorList, GetActor, GetLoadHistory, GetProgress, ListActors, ListBackhauls, ListEvents, Operator, PreviewDrain,
+    RoomCall, Unavailable,
+};
 use starling_protocol::RoomName;
 use starling_protocol::subroom::public_name;
 use starling_runtime::journal::{EventKind, JournalEntry};
@@ -125,9 +126,7 @@ pub(super) async fn quality(
 pub(super) async fn trunks(_: Monitor, State(state): State<Arc<HttpState>>) -> Answer {
     let services = state.services()?;
     let view = Arc::clone(&services.view.borrow());
-    let asked = ids(view.living());
-    let read = |answer| if let NodeAnswer::Backhauls(it) = answer { Some(it) } else { None };
-    let answers = ask_all(&*services.rooms, asked, |_| Some(NodeCall::Backhauls), read).await;
+    let answers = services.operator.call_each(&ids(view.living()), |_| ListBackhauls).await;
     let missing = answers.missing();
     let answers: Vec<_> = answers.answered.into_iter().map(|(node, trunks)| (node.node_id, trunks)).collect();
     answer(TrunksBody::of(&answers, missing))
@@ -150,7 +149,7 @@ pub(super) async fn events(_: Viewer, State(state): State<Arc<HttpState>>, uri: 
 
     let services = state.services()?;
     let view = Arc::clone(&services.view.borrow());
-    let (entries, missing) = journal(&*services.rooms, &view, &mut BTreeMap::new(), query.get("room")).await;
+    let (entries, missing) = journal(&services.operator, &view, &mut BTreeMap::new(), query.get("room")).await;
     let is = |name: &str, value: Option<&String>| query.get(name).is_none_or(|wanted| value == Some(wanted));
     let of_room = entries
         .iter()
@@ -169,17 +168,15 @@ pub(super) async fn events(_: Viewer, State(state): State<Arc<HttpState>>, uri: 
 /// Reads the journals of all living members, sorted by time, and optionally only the entries of one room. `known` holds
 /// the last number of each member that was read, and is updated. Also returns the members that did not answer.
 pub(super) async fn journal(
-    rooms: &dyn RoomBackend,
+    operator: &Operator,
     view: &View,
     known: &mut BTreeMap<starling_cluster::member::MemberId, u64>,
     room: Option<&String>,
 ) -> (Vec<JournalEntry>, Vec<String>) {
     known.retain(|member, _| view.alive(member).is_some());
-    let read = |answer| if let NodeAnswer::Events(it) = answer { Some(it) } else { None };
-    let call = |node: &_| {
-        Some(NodeCall::Events { after: known.get(node).copied().unwrap_or(0), room: room.cloned().map(RoomName::from) })
-    };
-    let answers = ask_all(rooms, ids(view.living()), call, read).await;
+    let request =
+        |node: &_| ListEvents { after: known.get(node).copied().unwrap_or(0), room: room.cloned().map(RoomName::from) };
+    let answers = operator.call_each(&ids(view.living()), request).await;
     let mut entries = Vec::new();
     let missing = answers.missing();
 
@@ -208,10 +205,8 @@ pub(super) async fn actors(
     uri: Uri,
 ) -> Answer {
     let search = access::query(&uri).remove("search").unwrap_or_default();
-    match state.services()?.rooms.call_node(&node, NodeCall::Actors { search }).await? {
-        NodeAnswer::Actors { kinds, found } => answer(ActorsBody::of(node, kinds, found)),
-        _ => Err(Refusal::Unreadable),
-    }
+    let ActorList { kinds, found } = state.services()?.operator.call(&node, ListActors { search }).await?;
+    answer(ActorsBody::of(node, kinds, found))
 }
 
 /// State of one actor.
@@ -223,24 +218,17 @@ pub(super) async fn actor(
     State(state): State<Arc<HttpState>>,
     Path((node, id)): Path<(String, String)>,
 ) -> Answer {
-    match state.services()?.rooms.call_node(&node, NodeCall::Actor { id }).await? {
-        NodeAnswer::Actor(json) => {
-            let json = json.ok_or(Refusal::Unknown("actor"))?;
-            let state: Option<Value> = serde_json::from_str(&json).map_err(|_| Refusal::Unreadable)?;
-            answer(StateBody { node_id: node, answers: state.is_some(), state: state.unwrap_or_default() })
-        }
-        _ => Err(Refusal::Unreadable),
-    }
+    let json = state.services()?.operator.call(&node, GetActor { id }).await?.ok_or(Refusal::Unknown("actor"))?;
+    let state: Option<Value> = serde_json::from_str(&json).map_err(|_| Refusal::Unreadable)?;
+    answer(StateBody { node_id: node, answers: state.is_some(), state: state.unwrap_or_default() })
 }
 
 /// Load of a node over the last day.
 #[utoipa::path(get, path = "/nodes/{node}/load", tag = "look", params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = LoadHistoryBody), (status = "default", description = COMMON)))]
 pub(super) async fn load(_: Monitor, State(state): State<Arc<HttpState>>, Path(node): Path<String>) -> Answer {
-    match state.services()?.rooms.call_node(&node, NodeCall::LoadHistory).await? {
-        NodeAnswer::LoadHistory(minutes) => answer(LoadHistoryBody::of(node, minutes)),
-        _ => Err(Refusal::Unreadable),
-    }
+    let minutes = state.services()?.operator.call(&node, GetLoadHistory).await?;
+    answer(LoadHistoryBody::of(node, minutes))
 }
 
 /// Progress of a node's drain. For monitors, the names of the rooms are empty.
@@ -251,7 +239,7 @@ pub(super) async fn progress(
     State(state): State<Arc<HttpState>>,
     Path(node): Path<String>,
 ) -> Answer {
-    let drain = drain_of(&state, &node, NodeCall::Progress).await?;
+    let drain = DrainBody::of(&state.services()?.operator.call(&node, GetProgress).await?);
     answer(if monitor.sees_content() { drain } else { drain.without_names() })
 }
 
@@ -260,19 +248,6 @@ pub(super) async fn progress(
     params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = PreviewBody), (status = "default", description = COMMON)))]
 pub(super) async fn preview(monitor: Monitor, State(state): State<Arc<HttpState>>, Path(node): Path<String>) -> Answer {
-    match state.services()?.rooms.call_node(&node, NodeCall::Preview).await? {
-        NodeAnswer::Preview(planned) => {
-            let preview = PreviewBody::of(&node, &planned);
-            answer(if monitor.sees_content() { preview } else { preview.without_names() })
-        }
-        _ => Err(Refusal::Unreadable),
-    }
-}
-
-/// Sends a request to a node whose answer is the progress of its drain.
-pub(super) async fn drain_of(state: &HttpState, node: &str, call: NodeCall) -> Result<DrainBody, Refusal> {
-    match state.services()?.rooms.call_node(node, call).await? {
-        NodeAnswer::Progress(progress) => Ok(DrainBody::of(&progress)),
-        _ => Err(Refusal::Unreadable),
-    }
+    let preview = PreviewBody::of(&node, &state.services()?.operator.call(&node, PreviewDrain).await?);
+    answer(if monitor.sees_content() { preview } else { preview.without_names() })
 }

@@ -1,9 +1,9 @@
 //! Everything that the cluster stores about a room and its breakout rooms, for an erasure.
 
-use crate::erasure::{Name, Subject};
 use crate::http::meetings::removal::delete_stored;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
+use starling_erasure::{Name, Subject};
 use starling_ingress::IngressError;
 use starling_meeting::breakouts::{ROOMS_MAX, room_name};
 use starling_node::{Rooms, Unavailable};

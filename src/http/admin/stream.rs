@@ -3,12 +3,12 @@
 use super::answer::{Answer, COMMON, answer};
 use super::body::{Empty, RecordingBody};
 use super::change_request::ChangeRequest;
-use crate::audit::AuditAction;
 use crate::http::clock;
 use crate::http::recording_link::{self, RECORDING_LINKS};
 use crate::http::refusal::Refusal;
 use crate::http::watch::{find, is_served};
 use serde::{Deserialize, Serialize};
+use starling_audit::AuditAction;
 use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_runtime::journal::EventFacts;

@@ -1,8 +1,8 @@
 //! Host tokens of users who were co-owners of a meeting and no longer are.
 
 use crate::config::MeetingAccess;
-use crate::erasure::meeting_of;
 use crate::http::state::HttpState;
+use starling_erasure::meeting_of;
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
 use starling_protocol::token::Claims;
 use starling_stored_meetings::StoredMeeting;

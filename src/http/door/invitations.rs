@@ -1,7 +1,6 @@
 //! The callers who manage the links and the telephone of a meeting: hosts, applications and operators.
 
 use super::{address_of, identify, verified_claims};
-use crate::audit::{AuditAction, AuditEvent, actor_of, admin_actor};
 use crate::config::MeetingAccess;
 use crate::http::admin::may_operate;
 use crate::http::meetings::refusal::MeetingRefusal;
@@ -10,6 +9,7 @@ use crate::http::state::HttpState;
 use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
 use starling_access::{Action, Caller, Object};
+use starling_audit::{AuditAction, AuditEvent, actor_of, admin_actor};
 use starling_protocol::token::Claims;
 use starling_protocol::{Realm, RoomName};
 use std::net::{IpAddr, SocketAddr};

@@ -2,7 +2,6 @@
 
 use super::recordings::check_recording;
 use super::{identify, verified_claims};
-use crate::audit::{AuditAction, AuditEvent, actor_of, admin_actor};
 use crate::http::access::query;
 use crate::http::admin::may_look;
 use crate::http::recording_access::is_unshared;
@@ -14,6 +13,7 @@ use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use starling_access::{Action, Object};
+use starling_audit::{AuditAction, AuditEvent, actor_of, admin_actor};
 use starling_protocol::livekit::EgressInfo;
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -3,9 +3,7 @@
 use super::aliases;
 use super::refusal::MeetingRefusal;
 use super::state::LOGINS;
-use crate::audit::{AuditAction, AuditEvent};
 use crate::config::{MeetingAccess, OpenId};
-use crate::ended_logins::LoginStamp;
 use crate::http::clock;
 use crate::http::cookies::Cookie;
 use crate::http::json_body::read_json;
@@ -20,6 +18,8 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use starling_access::derived_keys::{derive, derive_all};
 use starling_access::{Alias, User};
+use starling_audit::{AuditAction, AuditEvent};
+use starling_logins::LoginStamp;
 use starling_protocol::keys::Secret;
 use starling_protocol::token::{self, Claims};
 use std::collections::BTreeSet;

@@ -3,7 +3,6 @@
 use super::login::{MeetingUser, audit, count_login, set_cookie};
 use super::refusal::MeetingRefusal;
 use super::state::OPENID_LOGINS;
-use crate::audit::AuditAction;
 use crate::http::access::{self, page_url};
 use crate::http::clock;
 use crate::http::cookies::Cookie;
@@ -13,6 +12,7 @@ use axum::extract::{ConnectInfo, State};
 use axum::http::{HeaderMap, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
 use starling_access::derived_keys::derive_all;
+use starling_audit::AuditAction;
 use starling_openid::{LOGIN_SECONDS, LoginError, PendingLogin, User};
 use starling_protocol::token::{self, Claims};
 use std::collections::BTreeMap;

@@ -11,7 +11,6 @@ use super::removal::{delete_stored, is_private_and_running};
 use super::settings::{self, Entry, SettingsRequest, check_encryptable, check_nodes, origin};
 use super::user_audit::UserAudit;
 use super::watch_link::watch_path;
-use crate::audit::AuditAction;
 use crate::http::access::{public_url, query};
 use crate::http::clock;
 use crate::http::json_body::read_json;
@@ -26,6 +25,7 @@ use rand::RngExt;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use starling_access::{OwnerAction, Relation, User};
+use starling_audit::AuditAction;
 use starling_meeting::Lock;
 use starling_protocol::RoomName;
 use starling_stored_meetings::{Change, Origin, ScheduleFields, StoredMeeting};
@@ -106,7 +106,7 @@ pub(super) async fn create(
 ) -> Result<Response, MeetingRefusal> {
     let owner = &user.account;
     let mut request: SettingsRequest = read_json(&headers, &request)?;
-    let co_owners = changed_co_owners(&state, request.co_owners.take(), &BTreeSet::new()).await?;
+    let co_owners = changed_co_owners(&state, request.co_owners.take(), &BTreeSet::new())?;
     let change = Change { co_owners, ..request.change()? };
     check_nodes(&state, &change)?;
     if change.key_check.is_some() {
@@ -146,7 +146,7 @@ pub(super) async fn change(
 ) -> Result<Response, MeetingRefusal> {
     let before = own_meeting(&state, &user, &room, OwnerAction::Manage).await?;
     let mut request: SettingsRequest = read_json(&headers, &request)?;
-    let co_owners = changed_co_owners(&state, request.co_owners.take(), before.co_owners()).await?;
+    let co_owners = changed_co_owners(&state, request.co_owners.take(), before.co_owners())?;
     if co_owners.is_some() {
         permit(&user, &before, OwnerAction::NameCoOwners)?;
     }

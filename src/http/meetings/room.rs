@@ -4,7 +4,6 @@
 use super::refusal::MeetingRefusal;
 use super::settings::is_success;
 use super::{breakouts, live_preview, running, webinar};
-use crate::audit::{AuditAction, AuditEvent};
 use crate::http::door::standing::standing_of_target;
 use crate::http::door::{Permitted, UseRoom};
 use crate::http::refusal::Refusal;
@@ -19,6 +18,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use serde::Deserialize;
 use starling_access::Denial;
+use starling_audit::{AuditAction, AuditEvent};
 use starling_meeting::breakouts::{main_room, main_room_or_self};
 use starling_meeting::method::{EntryMethod, LiveMethod, Method, WebinarMethod};
 use starling_meeting::{Caller, Reply, WebinarPreview};

@@ -1,11 +1,11 @@
 //! Extractor with which a handler records the acts of the logged-in user in the audit trail. It admits and refuses nobody.
 
 use super::login::user;
-use crate::audit::{AuditAction, AuditEvent};
 use crate::http::clock;
 use crate::http::state::HttpState;
 use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
+use starling_audit::{AuditAction, AuditEvent};
 use starling_protocol::RoomName;
 use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};

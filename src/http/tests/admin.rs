@@ -67,8 +67,8 @@ async fn admin_routes_refuse_missing_and_insufficient_tokens() {
         assert_eq!(status == 403, needs_operator, "{method} {path} answered a viewer {status}");
     }
 
-    let changes = |call: &NodeCall| matches!(call, NodeCall::Drain(_) | NodeCall::Cordon(_) | NodeCall::Roles(_));
-    assert!(!strict.rooms.calls.lock().expect("calls").iter().any(|(_, call)| changes(call)));
+    let changes = |call: &String| ["Drain", "Cordon", "SetRoles"].iter().any(|name| call.starts_with(name));
+    assert!(!strict.rooms.calls.lock().expect("calls").iter().any(changes));
     assert_eq!(strict.get("/admin/api/v1/nothing", "").await.0, 404);
 }
 
@@ -236,7 +236,7 @@ async fn routes_return_503_before_the_node_has_joined_its_cluster() {
 
     assert_eq!(server.get("/live", "").await.0, 200);
     assert_eq!(server.get("/", "").await.0, 406);
-    server.state.start_serving(Arc::clone(&server.rooms) as Arc<dyn RoomBackend>, alone().view());
+    start_serving(&server.state, &server.rooms, Arc::new(alone()));
     assert_eq!(server.get("/ready", "").await.0, 200);
     server.joined().await;
 }

@@ -39,10 +39,9 @@ async fn drain_routes_have_the_documented_fields() {
         is_scale_in: false,
     };
 
-    let calls: Vec<NodeCall> = server.rooms.calls.lock().expect("calls").iter().map(|(_, call)| call.clone()).collect();
-    let expected =
-        [NodeCall::Drain(plan(5)), NodeCall::Drain(plan(60)), NodeCall::Progress, NodeCall::Undrain, NodeCall::Preview];
-    assert_eq!(calls, expected);
+    let drain = |seconds| format!("Drain({:?})", plan(seconds));
+    let calls = server.rooms.calls.lock().expect("calls").clone();
+    assert_eq!(calls, [&drain(5), &drain(60), "GetProgress", "Undrain", "PreviewDrain"]);
 }
 
 #[tokio::test]
@@ -126,8 +125,7 @@ async fn roles_are_replaced_and_unknown_ones_refused() {
     }
 
     let calls = server.rooms.calls.lock().expect("calls").clone();
-    let roles = |roles: &[Role]| ("one".to_owned(), NodeCall::Roles(roles.iter().copied().collect()));
-    assert_eq!(calls, [roles(&[Role::Record, Role::Transcode]), roles(&[])]);
+    assert_eq!(calls, ["SetRoles({Record, Transcode})", "SetRoles({})"]);
 
     let events = server.rooms.events.lock().expect("notes").clone();
     assert_eq!(events[0].action.as_deref(), Some("roles record, transcode"));

@@ -11,8 +11,7 @@ use starling_media::id::PeerId;
 use starling_media::worker::Relocation;
 use starling_meeting::method::InternalMethod;
 use starling_node::{
-    ActorEntry, DrainProgress, DrainStage, ForgetOutcome, MovedRoom, NodeAnswer, NodeCall, OperatorError,
-    ParticipantQuality, PlannedMove, RemainingRoom, RoomAnswer, RoomCall, Transfer, TransferError, Unavailable,
+    MovedRoom, OperatorError, ParticipantQuality, RoomAnswer, RoomCall, Transfer, TransferError, Unavailable,
 };
 use starling_objects::{ChatFile, FileBody, FileError, NewFile, Report};
 use starling_placement::{BalanceReport, MoveRefusal};
@@ -36,7 +35,8 @@ use tokio::sync::mpsc;
 #[derive(Debug, Default)]
 pub(super) struct FakeRooms {
     pub(super) joins: Mutex<Vec<Join>>,
-    pub(super) calls: Mutex<Vec<(String, NodeCall)>>,
+    /// The requests of operators, as their debug texts.
+    pub(super) calls: Mutex<Vec<String>>,
     pub(super) room_calls: Mutex<Vec<RoomCall>>,
     pub(super) events: Mutex<Vec<EventFacts>>,
     pub(super) withdrawn: Mutex<Vec<Revocation>>,
@@ -169,41 +169,6 @@ impl RoomBackend for FakeRooms {
 
     fn crash_room<'a>(&'a self, _: &'a RoomName) -> BoxFuture<'a, ()> {
         Box::pin(async {})
-    }
-
-    fn call_node<'a>(&'a self, node: &'a str, call: NodeCall) -> BoxFuture<'a, Result<NodeAnswer, OperatorError>> {
-        Box::pin(async move {
-            self.calls.lock().expect("calls").push((node.to_owned(), call.clone()));
-            let id = |name: &str| NodeId::try_from(name.to_owned()).expect("node id");
-            match (node, call) {
-                ("one", NodeCall::Events { .. }) => Ok(NodeAnswer::Events(Vec::new())),
-                ("one", NodeCall::Actors { search }) => {
-                    Ok(NodeAnswer::Actors { kinds: Vec::new(), found: found(&search) })
-                }
-                ("one", NodeCall::Actor { id }) if id == "0.7" => Ok(NodeAnswer::Actor(Some(r#"{"name":"r"}"#.into()))),
-                ("one", NodeCall::Actor { id }) => Ok(NodeAnswer::Actor((id == "0.8").then(|| "null".into()))),
-                ("one", NodeCall::Preview) => Ok(NodeAnswer::Preview(vec![
-                    PlannedMove { room: "a".into(), participants: 2, to: Ok(id("two")) },
-                    PlannedMove { room: "b".into(), participants: 0, to: Err("full".into()) },
-                ])),
-                ("one", NodeCall::Forget { node }) => Ok(NodeAnswer::Forgotten(match node.as_str() {
-                    "gone" => ForgetOutcome::Done,
-                    "hidden" => ForgetOutcome::Alive,
-                    _ => ForgetOutcome::Unknown,
-                })),
-                ("one", _) => Ok(NodeAnswer::Progress(DrainProgress {
-                    node: id("one"),
-                    stage: DrainStage::Late,
-                    rooms_left: 1,
-                    streams: 0,
-                    rooms: vec![RemainingRoom { room: "b".into(), participants: 0, why: Some("full".into()) }],
-                    entries: 3,
-                    data: Some(starling_node::DataLeft { objects: 2, recordings: 1, lacks_target: true }),
-                    is_scale_in: Some(false),
-                })),
-                _ => Err(OperatorError::UnknownNode { node: node.to_owned() }),
-            }
-        })
     }
 
     fn move_room<'a>(
@@ -486,12 +451,4 @@ const FILE: &[u8] = b"0123456789";
 
 fn chat_file(name: &str, bytes: u64) -> ChatFile {
     ChatFile { id: "FI_a".into(), name: name.into(), bytes }
-}
-
-fn found(search: &str) -> Vec<ActorEntry> {
-    let id = "0.7".to_owned();
-    let kind = "room".to_owned();
-    let name = "r".to_owned();
-    let room = ActorEntry { id, kind, name: name.into(), room: None, waiting: 3 };
-    [room].into_iter().filter(|room| room.name.contains(search)).collect()
 }

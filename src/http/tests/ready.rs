@@ -8,9 +8,9 @@ async fn draining_node_is_not_ready_but_live_and_accepts_sessions() {
     let (media, _) = MediaPlane::without_workers(1);
     let (state, _) =
         HttpState::new(&Config { keys: KeyRing::single("devkey", "secret"), ..Config::default() }, media, None);
-    let cluster = alone();
+    let cluster = Arc::new(alone());
     let rooms = Arc::new(FakeRooms::default());
-    state.start_serving(Arc::clone(&rooms) as Arc<dyn RoomBackend>, cluster.view());
+    start_serving(&state, &rooms, cluster.clone());
 
     let server = serve(state, rooms).await;
     assert_eq!(server.get("/ready", "").await, (200, "OK".into()));
@@ -45,7 +45,7 @@ async fn requests_wait_until_the_node_has_started() {
     };
     let start = async {
         assert_eq!(server.get("/ready", "").await, (503, "node is starting".into()));
-        state.start_serving(Arc::clone(&server.rooms) as Arc<dyn RoomBackend>, alone().view());
+        start_serving(&state, &server.rooms, Arc::new(alone()));
     };
     let (_joined, valid, list, ()) = tokio::join!(server.joined(), server.get(&validate, ""), list, start);
 

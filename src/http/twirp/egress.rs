@@ -2,12 +2,12 @@
 
 use super::call::Call;
 use super::error::{Code, TwirpError};
-use crate::audit::{AuditAction, AuditEvent};
 use crate::http::door::recordings::recording_facts;
 use crate::http::state::HttpState;
 use crate::room_backend::RoomBackend;
 use axum::response::Response;
 use starling_access::{Action, Caller, Object};
+use starling_audit::{AuditAction, AuditEvent};
 use starling_egress::{EgressFilter, reported, requested_webhooks};
 use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;

@@ -2,12 +2,12 @@
 
 use super::call::Call;
 use super::error::{Code, TwirpError};
-use crate::audit::{AuditAction, AuditEvent};
 use crate::http::access::public_url;
 use crate::http::state::HttpState;
 use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
 use starling_access::{Action, Caller, Denial, Object, PAGE_INGRESS_IDENTITY, PAGE_INGRESS_NAME};
+use starling_audit::{AuditAction, AuditEvent};
 use starling_ingress::IngressError;
 use starling_protocol::livekit as lk;
 use starling_protocol::{ParticipantIdentity, RoomName};

@@ -3,13 +3,13 @@
 use super::agent_dispatch::check_agent;
 use super::call::Call;
 use super::error::{Code, TwirpError};
-use crate::audit::{AuditAction, AuditEvent};
 use crate::http::door::standing::standing_of_target;
 use crate::http::state::HttpState;
 use crate::room_backend::RoomBackend;
 use axum::response::Response;
 use prost::Message;
 use starling_access::{Action, Caller, Object};
+use starling_audit::{AuditAction, AuditEvent};
 use starling_node::{RoomAnswer, RoomCall, Transfer};
 use starling_protocol::limits::{Limits, TOKEN_LEEWAY_SECONDS};
 use starling_protocol::livekit as lk;

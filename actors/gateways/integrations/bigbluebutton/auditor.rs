@@ -1,14 +1,14 @@
 //! The calls of applications that the node's audit trail records.
 
+use super::erasure::account;
 use super::meeting::Meeting;
 use super::request::Request;
 use super::service::BigBlueButton;
-use starling_protocol::RoomName;
-use std::fmt::Debug;
+use starling_audit::{AuditAction, AuditEvent, application_actor};
 
 /// The effect of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Change<'a> {
+pub(super) enum Change<'a> {
     /// A moderator got a token. The value is the `userID`, or the identity of a moderator without one.
     ModeratorJoined(&'a str),
     /// The meeting was ended.
@@ -21,14 +21,17 @@ pub enum Change<'a> {
     Deleted(&'a str),
 }
 
-/// The receiver of these changes.
-pub trait Auditor: Debug + Send + Sync {
-    /// Records an application's change in a room, without blocking.
-    fn record_change(&self, application: &str, room: &RoomName, change: Change<'_>);
-}
-
 impl BigBlueButton {
     pub(super) fn audit(&self, request: &Request, meeting: &Meeting, change: Change<'_>) {
-        self.options.auditor.record_change(&request.application, &meeting.room(), change);
+        let application = &request.application;
+        let of_application = |action| AuditEvent::new(application_actor(application), action);
+        let event = match change {
+            Change::ModeratorJoined(user) => AuditEvent::new(account(application, user), AuditAction::HostJoined),
+            Change::Ended => of_application(AuditAction::MeetingEnded),
+            Change::Published(id) => of_application(AuditAction::RecordingLinkCreated).object(id).detail("published"),
+            Change::Unpublished(id) => of_application(AuditAction::LinkWithdrawn).object(id).detail("unpublished"),
+            Change::Deleted(id) => of_application(AuditAction::RecordingDeleted).object(id),
+        };
+        self.options.audit_trail.record(&event.room(&meeting.room()));
     }
 }

@@ -231,7 +231,6 @@ impl BigBlueButton {
 
         tokio::try_join!(self.registry.complete(), self.rooms.objects().complete())?;
         self.require_current()?;
-        self.require_upgraded("imported recordings")?;
 
         let objects = self.rooms.objects();
         let is_own = |it: &&Meeting| it.record_id() == old.record_id && it.origin.application == old.application;

@@ -36,7 +36,6 @@ mod table;
 mod tests;
 mod xml;
 
-pub use auditor::{Auditor, Change};
 pub use calls::{Answer, version};
 pub use erasure::{account, attendees_in, user_in, without_attendees};
 pub use failure::Failure;
@@ -44,6 +43,6 @@ pub use import::{ImportState, ImportStatus, OldMeeting, OldRecording};
 pub use meeting::is_meeting_room;
 pub use playback::Playback;
 pub use request::{PARAMETERS_BYTES_MAX, Request};
-pub use service::{BigBlueButton, Inboxes, Options, divert_calls};
+pub use service::{BigBlueButton, Options};
 pub use settings::plain_text;
 pub use signer::{Purpose, Signer};

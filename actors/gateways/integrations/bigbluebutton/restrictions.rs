@@ -98,13 +98,6 @@ impl Restrictions {
         })
     }
 
-    /// Locks the whole chat in place of the public one, for nodes that would ignore that lock.
-    pub(super) fn widen_chat_lock(&mut self) {
-        if let Some(locks) = self.tags.get_mut("starling.locks") {
-            *locks = locks.replace(Lock::PublicChat.name(), Lock::Chat.name());
-        }
-    }
-
     pub(super) fn allow_slides(&self) -> bool {
         !self.hidden.contains("present")
     }

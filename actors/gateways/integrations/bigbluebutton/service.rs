@@ -1,20 +1,18 @@
 //! This node's copy of the table, and the agreement on the open meeting of a `meetingID`.
 
-use super::auditor::Auditor;
 use super::download::{Download, Order};
 use super::failure::Failure;
 use super::meeting::{Added, Meeting, Stage, key};
 use super::request::Request;
 use super::signer::Signer;
 use super::table::{ApplicationMeetingTable, Row};
-use bytes::Bytes;
 use futures_util::future::try_join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use starling_audit::AuditTrail;
 use starling_backoff::Backoff;
 use starling_cluster::Isolation;
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::{CallError, IncomingMessage, MessageHandler, Topic, Unreadable};
 use starling_jobs::policy::MEETINGS;
 use starling_node::Rooms;
 use starling_protocol::keys::KeyRing;
@@ -22,9 +20,11 @@ use starling_protocol::limits::Limits;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_runtime::live_setting::LiveSetting;
-use starling_runtime::node_calls::answer;
+use starling_runtime::node_calls::call_any_node;
+use starling_runtime::requests;
+use starling_runtime::service::{CallError, CallRejection, Handler, Routes, Service, Topic};
 use starling_storage::GuardedClient;
-use starling_tables::{Calls, ExportedTable, Registry, Table, Version};
+use starling_tables::{ExportedTable, Registry, Version};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,26 +32,13 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-/// Topic of [`Call`].
-const CALLS: Topic = Topic(0x1101);
+const COORDINATION: Service = Service::new("coordination of BigBlueButton's meetings", Topic(0x1101)).in_json();
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time in which a lost coordinator has to be replaced. Greenlight waits 10 s for an answer.
 const DECISION_TIMEOUT: Duration = Duration::from_secs(8);
 const BACKOFF: Backoff = Backoff::from_millis(50, 400);
 /// Time for which a meeting waits for the storage. After it, the meeting goes on with the copies in all nodes' memory.
 const STORAGE_WAIT: Duration = Duration::from_secs(1);
-
-/// Calls of other nodes about the table, and for the decisions of this node.
-#[derive(Debug)]
-pub struct Inboxes(Calls, Calls);
-
-/// Takes the calls for this service out of the messages of other nodes.
-#[must_use]
-pub fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Inboxes) {
-    let (rest, table) = starling_tables::divert_calls(ApplicationMeetingTable::TOPIC, rest);
-    let (rest, decisions) = starling_tables::divert_calls(CALLS, rest);
-    (rest, Inboxes(table, decisions))
-}
 
 /// Settings of the service.
 #[derive(Debug)]
@@ -71,7 +58,7 @@ pub struct Options {
     /// Whether the node has started without the others.
     pub isolation: Option<Isolation>,
     /// The audit trail.
-    pub auditor: Arc<dyn Auditor>,
+    pub audit_trail: Arc<AuditTrail>,
     /// Signs the links to previews, captions and protected recordings.
     pub signer: Arc<dyn Signer>,
     /// `integrations.protect_recordings`.
@@ -82,12 +69,12 @@ pub struct Options {
 #[derive(Debug, Serialize, Deserialize)]
 enum Call {
     Decide(Box<Question>),
-    /// Fetch a document for a released coordinator whose disk is full.
-    Fetch {
-        meeting: String,
-        document: String,
-    },
     Download(Order),
+}
+
+requests! {
+    COORDINATION;
+    Call() -> Option<Meeting>;
 }
 
 /// Asks for the open meeting with a key. If there is none, the candidate becomes it.
@@ -100,7 +87,7 @@ struct Question {
 /// The meetings of all applications. Every node runs the service, also without secrets.
 #[derive(Debug)]
 pub struct BigBlueButton {
-    pub(super) registry: Registry<ApplicationMeetingTable>,
+    pub(super) registry: Arc<Registry<ApplicationMeetingTable>>,
     pub(super) rooms: Rooms,
     pub(super) options: Options,
     /// This node's downloads, by their source.
@@ -111,7 +98,7 @@ pub struct BigBlueButton {
 
 impl BigBlueButton {
     /// Starts the service, which runs for as long as its tasks.
-    pub fn start(rooms: Rooms, options: Options, mut inboxes: Inboxes, tasks: &mut JoinSet<()>) -> Arc<Self> {
+    pub fn start(rooms: Rooms, options: Options, routes: &mut Routes, tasks: &mut JoinSet<()>) -> Arc<Self> {
         let registry = Registry::new(Arc::clone(&rooms.context().cluster), &rooms.context().storage);
         let service = Arc::new(Self {
             registry,
@@ -121,20 +108,11 @@ impl BigBlueButton {
             has_new_download: Notify::new(),
             deciding: Mutex::default(),
         });
-        let this = Arc::clone(&service);
-        tasks.spawn(async move {
-            let serve = async {
-                loop {
-                    tokio::select! {
-                        Some(call) = inboxes.0.recv() => this.registry.serve(call),
-                        Some(call) = inboxes.1.recv() => this.serve(call),
-                        else => break,
-                    }
-                }
-            };
-            tokio::join!(serve, this.registry.run());
-        });
+        service.registry.register(routes);
+        routes.add::<Call>(&service);
 
+        let registry = Arc::clone(&service.registry);
+        tasks.spawn(async move { registry.run().await });
         tasks.spawn(Arc::clone(&service).coordinate_all());
         tasks.spawn(Arc::clone(&service).download_all());
         tasks.spawn(Arc::clone(&service).forget_deleted_recordings());
@@ -143,7 +121,7 @@ impl BigBlueButton {
 
     /// The table, for backups.
     pub fn table(&self) -> &dyn ExportedTable {
-        &self.registry
+        &*self.registry
     }
 
     /// The node that decides about the meetings with a key.
@@ -155,15 +133,6 @@ impl BigBlueButton {
     /// Whether this node may be on the smaller side of a partition.
     pub(super) fn may_be_cut_off(&self) -> bool {
         self.rooms.context().reach.get().in_doubt_since().is_some()
-    }
-
-    /// Fails while the cluster has a released node, which would ignore this feature.
-    pub(super) fn require_upgraded(&self, feature: &str) -> Result<(), Unavailable> {
-        let reach = self.rooms.context().reach.get();
-        let older = reach.view().living().find(|member| member.predates_votes());
-        older.map_or(Ok(()), |it| {
-            Err(Unavailable::new(format!("node {} needs an upgrade for {feature}", it.id.node_id)))
-        })
     }
 
     /// The protection with which a recording is first listed. Any call of `updateRecordings` has a later version.
@@ -218,7 +187,9 @@ impl BigBlueButton {
     async fn decision(&self, question: &Question) -> Option<Meeting> {
         let mut pause = Duration::ZERO;
         loop {
-            if let Some(decision) = self.ask(question).await {
+            if let Ok(decision) =
+                self.send(&self.coordinator(&question.key), Call::Decide(question.clone().into())).await
+            {
                 return decision;
             }
             pause = BACKOFF.next(pause);
@@ -226,49 +197,21 @@ impl BigBlueButton {
         }
     }
 
-    /// `None` without an answer.
-    async fn ask(&self, question: &Question) -> Option<Option<Meeting>> {
-        let coordinator = self.coordinator(&question.key);
-        if coordinator == self.rooms.context().me {
-            return self.decide(question);
-        }
-        let answer = self.send(&coordinator, &Call::Decide(question.clone().into())).await?;
-        serde_json::from_slice(&answer.ok()?).ok()
-    }
-
     /// Returns whether a node has refused an order. One that is silent may have accepted it.
     pub(super) async fn refuses_order(&self, node: &MemberId, order: &Order) -> bool {
-        if *node == self.rooms.context().me {
-            return !self.accept_order(order.clone());
-        }
-        matches!(self.send(node, &Call::Download(order.clone())).await, Some(Err(CallError::Unreadable { .. })))
+        let answer = self.send(node, Call::Download(order.clone())).await;
+        matches!(answer, Err(CallError::Busy(_) | CallError::Unsupported { .. }))
     }
 
-    async fn send(&self, to: &MemberId, call: &Call) -> Option<Result<Bytes, CallError>> {
-        let body = serde_json::to_vec(call).ok()?.into();
-        Some(self.rooms.context().cluster.call(to, CALLS, body, CALL_TIMEOUT).await)
+    async fn send(&self, node: &MemberId, call: Call) -> Result<Option<Meeting>, CallError> {
+        call_any_node(&*self.rooms.context().cluster, self, node, call, CALL_TIMEOUT).await
     }
 
-    fn serve(&self, call: IncomingMessage) {
-        let result = serde_json::from_slice(&call.body).ok().and_then(|call| match call {
-            Call::Decide(question) => self.decide(&question),
-            Call::Fetch { meeting, document } => {
-                let order = self.get(&meeting)?.order(&document, now_ms())?;
-                self.accept_order(order).then_some(None)
-            }
-            Call::Download(order) => self.accept_order(order).then_some(None),
-        });
-        let body = result.and_then(|result| serde_json::to_vec(&result).ok());
-
-        answer(call.reply, body.map(Into::into).ok_or_else(|| Unreadable { why: "this node cannot do that".into() }));
-    }
-
-    fn decide(&self, question: &Question) -> Option<Option<Meeting>> {
+    fn decide(&self, question: &Question) -> Option<Meeting> {
         let _deciding = self.deciding.lock();
-        self.registry.is_complete().then_some(())?;
         let open = self.registry.table().open(&question.key);
         let add = |candidate: &Meeting| _ = self.registry.merge(vec![Row::Meeting(candidate.clone().into())]);
-        Some(open.or_else(|| question.candidate.clone().inspect(add)))
+        open.or_else(|| question.candidate.clone().inspect(add))
     }
 
     /// Changes a meeting on all nodes. A failing storage does not stop a lesson.
@@ -296,6 +239,19 @@ impl BigBlueButton {
             self.options.client.check(&url).await.map_err(refused)
         });
         try_join_all(checks).await.map(drop)
+    }
+}
+
+impl Handler<Call> for BigBlueButton {
+    async fn handle(&self, _: &MemberId, call: Call) -> Result<Option<Meeting>, CallRejection> {
+        match call {
+            Call::Decide(question) if self.registry.is_complete() => Ok(self.decide(&question)),
+            Call::Decide(_) => Err(CallRejection::Busy),
+            Call::Download(order) => {
+                let refusal = || CallRejection::Unsupported("this node cannot store the document".into());
+                self.accept_order(order).then_some(None).ok_or_else(refusal)
+            }
+        }
     }
 }
 

@@ -14,6 +14,7 @@ use starling_protocol::livekit as lk;
 use starling_protocol::livekit::sip_trunk_info::TrunkKind;
 use starling_runtime::ids::Ids;
 use starling_tables::{ExportedTable, Registry, Table as _, next_version};
+use std::sync::Arc;
 use table::{Entry, Item, RoutingTable, TRUNK_PREFIX};
 
 /// Ids or numbers in the filter of a list. Each id gets an item in the response, and each value is compared with every item.
@@ -22,7 +23,7 @@ const FILTER_VALUES_MAX: usize = 1_000;
 /// The trunks and dispatch rules of the cluster.
 #[derive(Debug)]
 pub struct Routing {
-    pub(crate) registry: Registry<RoutingTable>,
+    pub(crate) registry: Arc<Registry<RoutingTable>>,
     pub(crate) settings: Settings,
 }
 
@@ -42,7 +43,7 @@ macro_rules! apply {
 impl Routing {
     /// The table, for backups.
     pub fn table(&self) -> &dyn ExportedTable {
-        &self.registry
+        &*self.registry
     }
 
     async fn item(&self, id: &str) -> Result<Option<Item>> {

@@ -24,8 +24,6 @@ pub enum CallEvent {
     },
     /// The host has replied.
     Replied(HostReply),
-    /// A host of an earlier version has answered. It also answers [`RoomAnswer::Nothing`] for a room that has moved.
-    OlderHostAnswered(RoomAnswer),
     /// The attempt did not reach the room, because the link is full or the host overloaded.
     Congested,
     /// The link to the host is down or silent.
@@ -78,8 +76,6 @@ pub struct CallRoute {
     epoch: Option<Epoch>,
     /// Time of the first attempt that may have been applied.
     uncertain_since: Option<Instant>,
-    /// Epoch under which a host of an earlier version has answered `Nothing` once.
-    doubted: Option<Epoch>,
 }
 
 impl CallRoute {
@@ -96,7 +92,6 @@ impl CallRoute {
             sent: None,
             epoch: None,
             uncertain_since: None,
-            doubted: None,
         }
     }
 
@@ -142,11 +137,6 @@ impl CallRoute {
             }
             CallEvent::Surveyed { is_absent: false } | CallEvent::Congested => self.locate_again(None),
             CallEvent::Replied(reply) => self.replied(reply, now),
-            CallEvent::OlderHostAnswered(RoomAnswer::Nothing) if self.doubted != self.epoch => {
-                self.doubted.clone_from(&self.epoch);
-                self.locate(RETRY_BACKOFF.max, None)
-            }
-            CallEvent::OlderHostAnswered(answer) => CallStep::Finish(Ok(answer)),
             CallEvent::Unreachable { was_sent } => {
                 if was_sent {
                     self.mark_uncertain();
@@ -247,17 +237,5 @@ mod tests {
         let mut route = sent_to_a(&RoomCall::Room, now);
         assert!(matches!(route.handle(moved(at("ND_b", 3)), now), CallStep::Send { .. }));
         assert!(matches!(route.handle(moved(at("ND_a", 2)), now), CallStep::Locate { .. }));
-    }
-
-    #[test]
-    fn nothing_from_an_older_host_counts_the_second_time_under_one_epoch() {
-        let now = crate::tests::now();
-        let nothing = CallEvent::OlderHostAnswered(RoomAnswer::Nothing);
-        let mut route = sent_to_a(&RoomCall::Room, now);
-        assert!(matches!(route.handle(nothing.clone(), now), CallStep::Locate { .. }));
-        route.handle(CallEvent::Located(at("ND_b", 3)), now);
-        assert!(matches!(route.handle(nothing.clone(), now), CallStep::Locate { .. }));
-        route.handle(CallEvent::Located(at("ND_b", 3)), now);
-        assert_eq!(route.handle(nothing, now), CallStep::Finish(Ok(RoomAnswer::Nothing)));
     }
 }

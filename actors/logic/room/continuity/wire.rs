@@ -3,7 +3,6 @@
 #![expect(missing_docs, reason = "the documentation of a variant explains its fields")]
 
 use crate::continuity::document::{Change, Document};
-use crate::input::MergeSource;
 use serde::{Deserialize, Serialize};
 use starling_media_types::codec::Channel;
 use starling_placement::Epoch;
@@ -54,26 +53,6 @@ pub struct LateMessage {
     pub channel: u8,
     /// The message as its sender sent it.
     pub payload: starling_actor_types::blob::Blob,
-}
-
-/// Messages with a reply.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Call {
-    /// New host to replica store: send the replica. The reply is an `Option<(Epoch, Document)>`. If the room has started, the latest
-    /// replica from before that placement is wanted; nodes of earlier releases send the one that they have.
-    Fetch {
-        room: RoomName,
-        #[serde(default)]
-        started: Option<Epoch>,
-    },
-    /// To a room's host: add the participants that only this document has. The reply is a `bool`.
-    Merge {
-        room: RoomName,
-        epoch: Epoch,
-        document: Box<Document>,
-        #[serde(default)]
-        source: MergeSource,
-    },
 }
 
 impl Message {

@@ -3,21 +3,24 @@
 use super::*;
 use crate::drain::controller::DRAIN_CHECK_INTERVAL;
 use crate::drain::{DrainPlan, DrainStage};
-use crate::relay::operator_call::{NodeAnswer, NodeCall, OperatorError};
+use crate::{Drain, DrainProgress, GetProgress, OperatorError, PreviewDrain, Undrain};
 use starling_placement::MoveRefusal;
 use starling_protocol::RoomName;
 use starling_rooms::PlacementMessage;
 use starling_runtime::calls::ask;
+use starling_runtime::service::Request;
 
 const STAYS: DrainPlan =
     DrainPlan { deadline: Duration::from_secs(60), notice: None, keeps_websockets: false, is_scale_in: false };
 pub(crate) const STOPS: DrainPlan = DrainPlan { notice: Some(Duration::ZERO), ..STAYS };
 
-async fn stage(cluster: &Cluster, asked: usize, node: &str, call: NodeCall) -> DrainStage {
-    match cluster.nodes[asked].rooms.call_node(node, call).await.unwrap() {
-        NodeAnswer::Progress(progress) => progress.stage,
-        other => panic!("no progress: {other:?}"),
-    }
+async fn stage(
+    cluster: &Cluster,
+    asked: usize,
+    node: &str,
+    request: impl Request<Answer = DrainProgress>,
+) -> DrainStage {
+    cluster.nodes[asked].operator.call(node, request).await.unwrap().stage
 }
 
 #[tokio::test(start_paused = true)]
@@ -33,14 +36,14 @@ async fn stopping_signal_node_moves_its_clients_until_undrained() {
     let node = cluster.nodes[entry].id.node_id.to_string();
     let mut alice = cluster.join(entry, "room", "alice").await;
     let alice_sid = sid(&alice);
-    assert_eq!(stage(&cluster, third, &node, NodeCall::Drain(STAYS)).await, DrainStage::Moving);
+    assert_eq!(stage(&cluster, third, &node, Drain(STAYS)).await, DrainStage::Moving);
 
     tokio::time::sleep(DRAIN_CHECK_INTERVAL).await;
     settle().await;
-    assert_eq!(stage(&cluster, third, &node, NodeCall::Progress).await, DrainStage::Drained);
+    assert_eq!(stage(&cluster, third, &node, GetProgress).await, DrainStage::Drained);
 
     expect_pong(&mut alice).await;
-    stage(&cluster, third, &node, NodeCall::Drain(STOPS)).await;
+    stage(&cluster, third, &node, Drain(STOPS)).await;
     assert_eq!(expect_leave(&mut alice).await, (DisconnectReason::ServerShutdown, Action::Resume));
 
     // A load balancer may still send clients to this node. They join, and continue elsewhere.
@@ -51,11 +54,11 @@ async fn stopping_signal_node_moves_its_clients_until_undrained() {
 
     expect_pong(&mut again).await;
     assert_eq!(
-        stage(&cluster, host, &node, NodeCall::Drain(STAYS)).await,
+        stage(&cluster, host, &node, Drain(STAYS)).await,
         DrainStage::Disconnecting,
         "asked again, it is done once"
     );
-    assert_eq!(stage(&cluster, host, &node, NodeCall::Undrain).await, DrainStage::Serving);
+    assert_eq!(stage(&cluster, host, &node, Undrain).await, DrainStage::Serving);
 
     settle().await;
     cluster.join(entry, "room", "bob").await;
@@ -73,11 +76,7 @@ async fn late_drain_names_remaining_rooms_and_keeps_serving_them() {
     cluster.nodes[1].rooms.drain(plan);
     tokio::time::sleep(Duration::from_secs(6)).await;
 
-    let NodeAnswer::Progress(progress) = cluster.nodes[1].rooms.call_node("ND_2", NodeCall::Progress).await.unwrap()
-    else {
-        panic!("no progress");
-    };
-
+    let progress = cluster.nodes[1].operator.call("ND_2", GetProgress).await.unwrap();
     assert_eq!(progress.stage, DrainStage::Late);
     let left = progress.rooms.iter().find(|left| left.room == name).expect("it is named");
     assert!(left.why.as_deref().is_some_and(|why| why.contains("are suspect")), "{left:?}");
@@ -88,9 +87,10 @@ async fn late_drain_names_remaining_rooms_and_keeps_serving_them() {
 async fn operator_errors_name_the_unknown_node_or_room() {
     let cluster = Cluster::start(|_| {}).await;
     let rooms = &cluster.nodes[0].rooms;
-    let unknown = Err(OperatorError::UnknownNode { node: "ND_9".into() });
-    assert_eq!(rooms.call_node("ND_9", NodeCall::Progress).await, unknown.clone());
-    assert_eq!(rooms.move_room(&"r".into(), Some("ND_9")).await.map(|_| NodeAnswer::Preview(Vec::new())), unknown);
+    let operator = &cluster.nodes[0].operator;
+    let unknown = OperatorError::UnknownNode { node: "ND_9".into() };
+    assert_eq!(operator.call("ND_9", GetProgress).await, Err(unknown.clone()));
+    assert_eq!(rooms.move_room(&"r".into(), Some("ND_9")).await, Err(unknown));
     assert_eq!(rooms.move_room(&"r".into(), None).await, Err(OperatorError::Move(MoveRefusal::NoSuchRoom)));
 
     let (name, _keeper) = cluster.room_at(1).await;
@@ -99,11 +99,10 @@ async fn operator_errors_name_the_unknown_node_or_room() {
         "ND_2",
         "where it is, it stays"
     );
-    let preview = rooms.call_node("ND_2", NodeCall::Preview).await.unwrap();
-    let NodeAnswer::Preview(planned) = &preview else { panic!("no preview") };
-    let planned_room = planned.iter().find(|planned| planned.room == name).unwrap();
+    let preview = operator.call("ND_2", PreviewDrain).await.unwrap();
+    let planned_room = preview.iter().find(|planned| planned.room == name).unwrap();
     assert!(planned_room.to.as_ref().is_ok_and(|to| to.as_str() != "ND_2"));
-    assert_eq!(rooms.call_node("ND_2", NodeCall::Preview).await.unwrap(), preview, "the same again");
+    assert_eq!(operator.call("ND_2", PreviewDrain).await.unwrap(), preview, "the same again");
 }
 
 #[tokio::test(start_paused = true)]

@@ -14,4 +14,4 @@ pub(crate) mod host;
 pub(crate) mod serve;
 pub(crate) mod wire;
 
-pub(crate) use serve::{claim, receive, revoke, send, serve, view_changed};
+pub(crate) use serve::{claim, register, revoke, send};

@@ -1,15 +1,13 @@
 //! Messages about checkpoints between host, standby and witness, and this node's part in each role.
 
 use crate::continuity::checkpoint::checkpoints::StoredCheckpoint;
-use crate::continuity::checkpoint::wire::{CHECKPOINT, Call, Cast, SessionCheckpoint};
+use crate::continuity::checkpoint::wire::{CHECKPOINTS, Cast, Decide, DiscardTerm, SessionCheckpoint};
 use crate::continuity::migration::wire::TransferBatch;
 use crate::node_context::NodeContext;
 use crate::room::message::{CheckpointStep, RoomMessage};
-use bytes::Bytes;
-use serde::de::DeserializeOwned;
 use starling_cluster::View;
 use starling_cluster::member::{LinkState, MemberId};
-use starling_cluster::messaging::{Unreadable, Urgency};
+use starling_cluster::messaging::Urgency;
 use starling_media::codec::Candidate;
 use starling_protocol::RoomName;
 use starling_room_logic::{
@@ -17,6 +15,8 @@ use starling_room_logic::{
 };
 use starling_runtime::clock;
 use starling_runtime::encoding::{decode, encode};
+use starling_runtime::node_calls::call_node;
+use starling_runtime::service::{CallRejection, Handler, Request, Routes};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,8 +25,19 @@ pub(crate) const REVOKE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Timeout for the answer to a claim. It is not repeated, and all clients resume without it, so a slow witness is worth the wait.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Makes this node a standby and a witness.
+pub(crate) fn register(context: &Arc<NodeContext>, routes: &mut Routes) {
+    routes.add::<DiscardTerm>(context);
+    routes.add::<Decide>(context);
+
+    let for_casts = Arc::clone(context);
+    routes.add_casts(CHECKPOINTS, move |from, body| receive(&for_casts, &from, &body));
+    let for_views = Arc::clone(context);
+    routes.on_view(move |view| view_changed(&for_views, view));
+}
+
 /// Handles a change of the cluster: checkpoints of a host that is gone are deleted after a while.
-pub(crate) fn view_changed(context: &Arc<NodeContext>, view: &View) {
+fn view_changed(context: &Arc<NodeContext>, view: &View) {
     if let Some(wait) = context.checkpoints.store().view_changed(view, clock::now()) {
         sweep_after(context, wait);
     }
@@ -41,7 +52,7 @@ fn sweep_after(context: &Arc<NodeContext>, wait: Duration) {
 }
 
 /// Handles messages without a reply.
-pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
+fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
     match decode::<Cast>(body) {
         Ok(Cast::Store { room, term, sid, serial, checkpoint, ice }) => {
             let number = term.number;
@@ -94,36 +105,42 @@ pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
     }
 }
 
-/// Answers requests of other nodes.
-pub(crate) fn serve(context: &NodeContext, from: &MemberId, body: &[u8]) -> Result<Bytes, Unreadable> {
-    let answer = match decode::<Call>(body) {
-        Ok(Call::DiscardTerm { room, term }) => {
-            encode(&context.checkpoints.change(|store| store.discard_term(from, &room, term, clock::now())))
-        }
+impl Handler<DiscardTerm> for NodeContext {
+    async fn handle(&self, from: &MemberId, DiscardTerm { room, term }: DiscardTerm) -> Result<bool, CallRejection> {
+        Ok(self.checkpoints.change(|store| store.discard_term(from, &room, term, clock::now())))
+    }
+}
+
+impl Handler<Decide> for NodeContext {
+    async fn handle(
+        &self,
+        from: &MemberId,
+        Decide { host, term, side }: Decide,
+    ) -> Result<Option<Side>, CallRejection> {
         // Only the host itself may ask as the host.
-        Ok(Call::Decide { host, side: Side::Host, .. }) if host != *from => encode(&None::<Side>),
-        Ok(Call::Decide { host, term, side }) => encode(&context.checkpoints.decide(host, term, side)),
-        Err(error) => Err(error),
-    };
-    answer.map_err(|error| Unreadable { why: error.to_string() })
+        if side == Side::Host && host != *from {
+            return Ok(None);
+        }
+        Ok(self.checkpoints.decide(host, term, side))
+    }
 }
 
 /// Sends a message to a standby or host. Returns its size.
 pub(crate) fn send(context: &NodeContext, to: &MemberId, cast: &Cast) -> Result<usize, ()> {
     let body = encode(cast).map_err(|error| tracing::debug!(%error, "session checkpoint not sent"))?;
     let bytes = body.len();
-    context.cluster.cast(to, CHECKPOINT, Urgency::Needed, body).map(|()| bytes).map_err(drop)
+    context.cluster.cast(to, CHECKPOINTS.topic, Urgency::Needed, body).map(|()| bytes).map_err(drop)
 }
 
 /// Ends a fencing term of this host: the standby deletes its checkpoints, or else the witness decides.
 pub(crate) async fn revoke(context: &NodeContext, room: RoomName, term: &FencingTerm) -> RevokeOutcome {
     let host = context.me.clone();
     let number = term.number;
-    if ask(context, &term.standby, &Call::DiscardTerm { room, term: number }).await == Some(true) {
+    if ask(context, &term.standby, &DiscardTerm { room, term: number }, REVOKE_TIMEOUT).await == Some(true) {
         return RevokeOutcome::Revoked;
     }
 
-    match ask::<Option<Side>>(context, &term.witness, &Call::Decide { host, term: number, side: Side::Host }).await {
+    match ask(context, &term.witness, &Decide { host, term: number, side: Side::Host }, REVOKE_TIMEOUT).await {
         Some(Some(Side::Host)) => RevokeOutcome::Revoked,
         Some(Some(Side::Standby)) => RevokeOutcome::TakenOver,
         Some(None) | None => RevokeOutcome::Unknown,
@@ -168,8 +185,8 @@ pub(crate) async fn claim(
 
     let host = claimed.host;
     let term = claimed.term;
-    let decide = Call::Decide { host: host.clone(), term: term.number, side: Side::Standby };
-    let verdict = ask::<Option<Side>>(context, &term.witness, &decide).await;
+    let decide = Decide { host: host.clone(), term: term.number, side: Side::Standby };
+    let verdict = ask(context, &term.witness, &decide, CLAIM_TIMEOUT).await;
     if verdict != Some(Some(Side::Standby)) {
         tracing::info!(room = room.as_str(), %host, witness = %term.witness, ?verdict, "witness does not let this node continue the connections");
         return None;
@@ -190,9 +207,8 @@ pub(crate) async fn claim(
     Some((host, handed))
 }
 
-async fn ask<T: DeserializeOwned>(context: &NodeContext, of: &MemberId, call: &Call) -> Option<T> {
-    let body = encode(call).ok()?;
-    let is_claim = matches!(call, Call::Decide { side: Side::Standby, .. });
-    let within = if is_claim { CLAIM_TIMEOUT } else { REVOKE_TIMEOUT } + context.cluster.view().borrow().round_trip(of);
-    decode(&context.cluster.call(of, CHECKPOINT, body, within).await.ok()?).ok()
+/// `within` does not include the round trip.
+async fn ask<R: Request>(context: &NodeContext, of: &MemberId, request: &R, within: Duration) -> Option<R::Answer> {
+    let within = within + context.cluster.view().borrow().round_trip(of);
+    call_node(&*context.cluster, of, request, within).await.ok()
 }

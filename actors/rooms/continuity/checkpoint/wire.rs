@@ -4,16 +4,23 @@
 use crate::continuity::migration::wire::SessionTransfer;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::Topic;
 use starling_media::codec::{Candidate, IceCredentials};
 use starling_media::id::TrackKey;
 use starling_protocol::RoomName;
 use starling_room_logic::{FencingTerm, Side};
 use starling_runtime::blob::Blob;
+use starling_runtime::requests;
+use starling_runtime::service::{Service, Topic};
 use std::collections::BTreeMap;
 
-/// Bodies of [`Cast`] and [`Call`].
-pub(crate) const CHECKPOINT: Topic = Topic(0x0500);
+/// A term must end after the checkpoints that were sent before.
+pub(crate) const CHECKPOINTS: Service = Service::new("checkpoints", Topic(0x0500)).ordered();
+
+requests! {
+    CHECKPOINTS;
+    DiscardTerm("GiveUp") -> bool;
+    Decide("Decide") -> Option<Side>;
+}
 
 /// Everything that the standby needs to continue one session with its connections.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -56,7 +63,7 @@ pub(crate) enum Cast {
         term: u64,
         sid: String,
         serial: u64,
-        /// The addresses at which the standby answers the client's checks; none from an earlier release.
+        /// The addresses at which the standby answers the client's checks.
         #[serde(default)]
         candidates: Vec<Candidate>,
     },
@@ -64,22 +71,19 @@ pub(crate) enum Cast {
     Refused { room: RoomName, term: u64 },
 }
 
-/// Messages with a reply.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Call {
-    /// Host to standby: delete every checkpoint of this term. The reply is a `bool`: `false` once the standby has begun to
-    /// use them.
-    #[serde(rename = "GiveUp")]
-    DiscardTerm {
-        room: RoomName,
-        #[serde(rename = "pact")]
-        term: u64,
-    },
-    /// Host or standby to witness: which of the two continues the connections? The reply is an `Option<Side>`.
-    Decide {
-        host: MemberId,
-        #[serde(rename = "pact")]
-        term: u64,
-        side: Side,
-    },
+/// Host to standby: delete every checkpoint of this term. The answer is `false` once the standby has begun to use them.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct DiscardTerm {
+    pub room: RoomName,
+    #[serde(rename = "pact")]
+    pub term: u64,
+}
+
+/// Host or standby to witness: which of the two continues the connections?
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Decide {
+    pub host: MemberId,
+    #[serde(rename = "pact")]
+    pub term: u64,
+    pub side: Side,
 }

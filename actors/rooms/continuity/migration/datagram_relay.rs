@@ -323,7 +323,7 @@ impl ReturnPaths {
 /// A full link window loses the datagrams, as a network would.
 fn cast(context: &NodeContext, to: &MemberId, cast: &Cast) -> Result<(), CastError> {
     let Ok(body) = encode(cast) else { return Ok(()) };
-    let sent = context.cluster.cast(to, MIGRATION, Urgency::Needed, body);
+    let sent = context.cluster.cast(to, MIGRATION.topic, Urgency::Needed, body);
     if sent.is_err() {
         metrics::counter!("starling_handover_datagrams_lost_total").increment(1);
     }

@@ -2,7 +2,7 @@
 //! 2 and 5 to 7 of the list in `mod.rs`; the steps between them are in `actors/logic/room/host/stage.rs`.
 
 use crate::continuity::migration::wire::{
-    AWAIT_ROOM_TIMEOUT, Call, MIGRATION, SessionTransfer, TRANSFER_TIMEOUT, TransferBatch,
+    AWAIT_ROOM_TIMEOUT, AwaitRoom, ImportSessions, SessionTransfer, TRANSFER_TIMEOUT, TransferBatch,
 };
 use crate::continuity::{checkpoint, migration};
 use crate::participant::message::ParticipantMessage;
@@ -18,7 +18,7 @@ use starling_room_logic::continuity::wire::LateMessage;
 use starling_room_logic::{RevokeOutcome, RoomInput};
 use starling_runtime::calls::ask_within;
 use starling_runtime::clock;
-use starling_runtime::encoding::{decode, encode};
+use starling_runtime::node_calls::call_node;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -86,16 +86,11 @@ impl RunningRoom {
             };
 
             let is_room_running = async {
-                match encode(&Call::AwaitRoom { room: room.clone(), epoch }) {
-                    Ok(body) => match cluster.call(&winner, MIGRATION, body, AWAIT_ROOM_TIMEOUT).await {
-                        Ok(answer) => decode::<bool>(&answer).unwrap_or(false),
-                        Err(error) => {
-                            tracing::info!(%room, %winner, %error, "room migrates without its connections, clients resume");
-                            false
-                        }
-                    },
-                    Err(_) => false,
-                }
+                let request = AwaitRoom { room: room.clone(), epoch };
+                call_node(&*cluster, &winner, &request, AWAIT_ROOM_TIMEOUT).await.unwrap_or_else(|error| {
+                    tracing::info!(%room, %winner, %error, "room migrates without its connections, clients resume");
+                    false
+                })
             };
 
             let (is_fencing_over, is_room_running) = tokio::join!(is_fencing_over, is_room_running);
@@ -242,15 +237,12 @@ impl RunningRoom {
         for batch in self.batches(exported, late) {
             let room = self.name();
             let has_late_data = !batch.late.is_empty();
-            let batch = Box::new(batch);
-            let Ok(body) = encode(&Call::ImportSessions { room: room.clone(), epoch: epoch.clone(), batch }) else {
-                continue;
-            };
+            let request = ImportSessions { room: room.clone(), epoch: epoch.clone(), batch: Box::new(batch) };
 
-            match self.context.cluster.call(&winner, MIGRATION, body, TRANSFER_TIMEOUT).await {
-                Ok(answer) => {
-                    // After a refusal, or without an answer, the messages stay queued and follow when the room departs.
-                    let Ok(Some(sids)) = decode::<Option<Vec<String>>>(&answer) else { continue };
+            // After a refusal, or without an answer, the messages stay queued and follow when the room departs.
+            match call_node(&*self.context.cluster, &winner, &request, TRANSFER_TIMEOUT).await {
+                Ok(None) => {}
+                Ok(Some(sids)) => {
                     imported.extend(sids);
                     if has_late_data {
                         self.core.take_late_data();

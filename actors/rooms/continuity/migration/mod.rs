@@ -42,4 +42,4 @@ pub(crate) mod session_transfer;
 pub(crate) mod wire;
 
 pub(crate) use datagram_relay::relay_to;
-pub(crate) use serve::{receive, serve};
+pub(crate) use serve::register;

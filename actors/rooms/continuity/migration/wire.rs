@@ -1,8 +1,8 @@
 //! Messages between the source and the target of a room's migration: one byte of version, then MessagePack with field names.
 //! Nodes of earlier releases read and write the names in the `serde` attributes.
 
+use crate::session::Successor;
 use serde::{Deserialize, Serialize};
-use starling_cluster::messaging::Topic;
 use starling_media::codec::{Codec, ExtensionIds, SendSection};
 use starling_media::id::{PeerId, TrackKey};
 use starling_media::sdp::{Answerer, LocalTransport, Offerer, PublishedTrack};
@@ -10,31 +10,44 @@ use starling_placement::Epoch;
 use starling_protocol::RoomName;
 use starling_room_logic::continuity::wire::LateMessage;
 use starling_runtime::blob::Blob;
+use starling_runtime::requests;
+use starling_runtime::service::{Service, Topic};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Bodies of [`Call`] and [`Cast`].
-pub(crate) const MIGRATION: Topic = Topic(0x0400);
+/// Its casts are [`Cast`]s.
+pub(crate) const MIGRATION: Service = Service::new("migration", Topic(0x0400));
 
-/// Messages with a reply.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Call {
-    /// Source to target: does the room run there? The reply is a `bool`; the target waits a moment for the room to start.
-    #[serde(rename = "Expect")]
-    AwaitRoom { room: RoomName, epoch: Epoch },
-    /// Source to target: continue these sessions. The reply lists the sids of the sessions that the target continues, or is
-    /// nil if the room has not taken the batch.
-    #[serde(rename = "Hand")]
-    ImportSessions {
-        room: RoomName,
-        epoch: Epoch,
-        #[serde(rename = "handed")]
-        batch: Box<TransferBatch>,
-    },
-    /// Former host to new host, after a takeover: which of these sessions wait for their WebSockets there? The reply lists
-    /// their [`Successor`](crate::session::Successor)s. Without a reply the clients resume.
-    Successors { room: RoomName, sids: Vec<String> },
+requests! {
+    MIGRATION;
+    AwaitRoom("Expect") -> bool;
+    ImportSessions("Hand") -> Option<Vec<String>>;
+    FindSuccessors("Successors") -> Vec<Successor>;
+}
+
+/// Source to target: does the room run there? The target waits a moment for the room to start.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct AwaitRoom {
+    pub room: RoomName,
+    pub epoch: Epoch,
+}
+
+/// Source to target: continue these sessions. The answer has the sids of those that the target continues, or is `None` if the room has not
+/// taken the batch.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ImportSessions {
+    pub room: RoomName,
+    pub epoch: Epoch,
+    #[serde(rename = "handed")]
+    pub batch: Box<TransferBatch>,
+}
+
+/// Former host to new host, after a takeover: which of these sessions wait for their WebSockets there? Without an answer the clients resume.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct FindSuccessors {
+    pub room: RoomName,
+    pub sids: Vec<String>,
 }
 
 /// Messages without a reply. Peers have the ids that the source gave them.

@@ -5,13 +5,11 @@ use bytes::Bytes;
 use ractor::RpcReplyPort;
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::Unreadable;
 use starling_placement::Epoch;
 use starling_protocol::RoomName;
 use starling_room_logic::{DepartedRoom, Document, HeldRoom, HostLoss};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::oneshot;
 
 /// Timeout for the winner of a conflict to merge this node's document. Then clients are sent there in any case, and those whose
 /// sessions the winner lacks have to rejoin.
@@ -22,8 +20,8 @@ pub(crate) const MERGE_TIMEOUT: Duration = Duration::from_secs(1);
 pub enum ReplicaStoreMessage {
     /// A message from another node.
     Received { from: MemberId, body: Bytes, admission: Admission },
-    /// A request from another node.
-    Request { from: MemberId, body: Bytes, reply: oneshot::Sender<Result<Bytes, Unreadable>>, admission: Admission },
+    /// Another node asks for the replica of a room, or for the latest one from before the placement `started`.
+    Fetch { from: MemberId, room: RoomName, started: Option<Epoch>, reply: RpcReplyPort<Option<(Epoch, Document)>> },
     /// The room at `from` may migrate to this node: request a replica.
     PrepareMigration { room: RoomName, epoch: Epoch, from: MemberId },
     /// The migration is cancelled.

@@ -5,3 +5,4 @@ pub(crate) mod message;
 pub(crate) mod replica_search;
 pub(crate) mod replica_store;
 pub(crate) mod send;
+pub(crate) mod serve;

@@ -1,7 +1,8 @@
 //! Search for the latest replica of a room whose host was lost, before and after the room starts on this node.
 
 use crate::continuity::replication::message::MERGE_TIMEOUT;
-use crate::continuity::replication::send::{REPLICATION, merge_into};
+use crate::continuity::replication::send::merge_into;
+use crate::continuity::replication::serve::FetchReplica;
 use crate::node_context::NodeContext;
 use crate::room::message::RoomMessage;
 use futures_util::future::join_all;
@@ -9,10 +10,10 @@ use starling_cluster::View;
 use starling_cluster::member::{LinkState, MemberId};
 use starling_placement::{Epoch, ranked};
 use starling_protocol::RoomName;
-use starling_room_logic::continuity::wire::Call;
 use starling_room_logic::{Document, LATE_REPLICA_SEARCH, LateReplicas, MergeSource};
 use starling_runtime::calls::ask_within;
-use starling_runtime::encoding::{decode, encode};
+use starling_runtime::node_calls::call_node;
+use starling_runtime::service::CallError;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -164,17 +165,22 @@ async fn fetch(
     started: Option<&Epoch>,
     within: Duration,
 ) -> Option<Option<Replica>> {
-    let call = encode(&Call::Fetch { room: room.to_owned(), started: started.cloned() }).ok()?;
+    let request = FetchReplica { room: room.to_owned(), started: started.cloned() };
     let within = within + context.cluster.view().borrow().round_trip(from);
     let mut view = context.cluster.view();
     let is_lost = |view: &Arc<View>| view.alive(from).is_none_or(|node| node.link == LinkState::Unresponsive);
     let answer = tokio::select! {
         biased;
-        answer = context.cluster.call(from, REPLICATION, call, within) => answer,
+        answer = call_node(&*context.cluster, from, &request, within) => answer,
         true = async { view.wait_for(is_lost).await.is_ok() } => return None,
     };
 
-    let answer =
-        answer.inspect_err(|error| tracing::info!(%room, keeper = %from, %error, "replica of a room not fetched"));
-    decode(&answer.ok()?).ok()
+    match answer {
+        Ok(replica) => Some(replica),
+        Err(error) => {
+            tracing::info!(%room, keeper = %from, %error, "replica of a room not fetched");
+            // Asking again would not help.
+            matches!(error, CallError::TooLarge { .. }).then_some(None)
+        }
+    }
 }

@@ -1,7 +1,7 @@
 //! Replica store: keeps replicas of other nodes' rooms, and forwards the messages of other replica stores to this node's rooms.
 
-use crate::continuity::replication::message::{MERGE_TIMEOUT, ReplicaStoreMessage, TakenReplica};
-use crate::continuity::replication::send::REPLICATION;
+use crate::continuity::replication::message::{ReplicaStoreMessage, TakenReplica};
+use crate::continuity::replication::serve::REPLICATION;
 use crate::node_context::NodeContext;
 use crate::placement::message::PlacementMessage;
 use crate::room::message::RoomMessage;
@@ -10,27 +10,23 @@ use bytes::Bytes;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::{CastError, Unreadable, Urgency};
+use starling_cluster::messaging::{CastError, Urgency};
 use starling_jobs::policy::ROOMS;
-use starling_placement::Epoch;
 use starling_placement::Input;
 use starling_placement::PrepareRefusal;
 use starling_protocol::RoomName;
-use starling_room_logic::continuity::wire::{Call, Message};
-use starling_room_logic::{Document, EarlyMessages, ReplicaEffect, Replicas, RoomInput};
+use starling_room_logic::continuity::wire::Message;
+use starling_room_logic::{EarlyMessages, ReplicaEffect, Replicas, RoomInput};
 use starling_runtime::alarm::Alarm;
-use starling_runtime::calls::{ask_within, forward_changes, respond};
+use starling_runtime::calls::{forward_changes, respond};
 use starling_runtime::clock;
 use starling_runtime::encoding::{decode, encode};
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Instant;
-use tokio::sync::oneshot;
 
 /// Messages of other replica stores that wait for rooms of this node. Further ones are dropped and counted.
 pub(crate) const RECEIPTS_WAITING_MAX: usize = 16_384;
-/// Concurrent requests about documents. Further ones are refused.
-pub(crate) const DOCUMENT_CALLS_MAX: usize = 256;
 
 /// Actor around [`Replicas`].
 #[derive(Debug)]
@@ -51,7 +47,6 @@ pub(crate) struct RunningReplicaStore {
     context: Arc<NodeContext>,
     placement: ActorRef<PlacementMessage>,
     receipts: Arc<AtomicUsize>,
-    calls: Arc<AtomicUsize>,
     alarm: Alarm,
     is_minority: bool,
 }
@@ -69,11 +64,10 @@ impl Actor for ReplicaStoreActor {
         let ReplicaStoreArguments { context, placement } = arguments;
         forward_changes(context.cluster.view(), myself, ReplicaStoreMessage::View);
         let receipts = Arc::default();
-        let calls = Arc::default();
         let replicas = Replicas::default();
         let early = EarlyMessages::default();
         let alarm = Alarm::default();
-        Ok(RunningReplicaStore { replicas, early, context, placement, receipts, calls, alarm, is_minority: false })
+        Ok(RunningReplicaStore { replicas, early, context, placement, receipts, alarm, is_minority: false })
     }
 
     async fn handle(
@@ -88,9 +82,12 @@ impl Actor for ReplicaStoreActor {
                 replica_store.hear(from, &body);
                 drop(admission);
             }
-            ReplicaStoreMessage::Request { from, body, reply, admission } => {
-                replica_store.called(&from, &body, reply);
-                drop(admission);
+            ReplicaStoreMessage::Fetch { from, room, started, reply } => {
+                let replica = match started {
+                    Some(started) => replica_store.replicas.fetch_before(&room, &started, &from),
+                    None => replica_store.replicas.fetch(&room),
+                };
+                respond(reply, replica);
             }
             ReplicaStoreMessage::PrepareMigration { room, epoch, from } => {
                 replica_store.replicas.prepare_migration(&room, &epoch, &from, now)
@@ -166,7 +163,7 @@ impl RunningReplicaStore {
     /// Forwards a message to its room. If the room does not run here, replicas of it are dropped, and late data waits for the
     /// room to start. So does a request for the document of a room that is starting: the next migration may have begun already.
     fn pass_on(&mut self, room: &RoomName, from: MemberId, message: Message) {
-        let Some(actor) = self.context.served.get(room).map(|entry| entry.clone()) else {
+        let Some(actor) = self.context.served_room(room) else {
             let is_starting = self.early.expects(room) || self.replicas.is_prepared(room);
             let waits = match message {
                 Message::LateData { .. } => true,
@@ -196,48 +193,6 @@ impl RunningReplicaStore {
     fn forget_early(&mut self, now: Instant) {
         for _ in 0..self.early.tick(now) {
             dropped("room_gone");
-        }
-    }
-
-    /// Answers a request of another node.
-    fn called(&self, from: &MemberId, body: &Bytes, reply: oneshot::Sender<Result<Bytes, Unreadable>>) {
-        // The caller may have stopped waiting.
-        let unreadable = |why: String| Err(Unreadable { why });
-        match decode::<Call>(body) {
-            Ok(Call::Fetch { room, started }) => {
-                let replica = match started {
-                    Some(started) => self.replicas.fetch_before(&room, &started, from),
-                    None => self.replicas.fetch(&room),
-                };
-                let body = encode(&replica).or_else(|_| encode(&None::<(Epoch, Document)>));
-                let _ = reply.send(body.map_err(|error| Unreadable { why: error.to_string() }));
-            }
-            Ok(Call::Merge { room, document, source, .. }) => {
-                let actor = self.context.served.get(&room).map(|entry| entry.clone());
-                let Some(admission) = Admission::take(&self.calls, DOCUMENT_CALLS_MAX) else {
-                    let _ = reply.send(unreadable("too many rooms are being merged".into()));
-                    return;
-                };
-
-                tokio::spawn(async move {
-                    let merged = match actor {
-                        Some(actor) => {
-                            ask_within(&actor, MERGE_TIMEOUT, |reply| RoomMessage::Merge { document, source, reply })
-                                .await
-                        }
-                        None => None,
-                    };
-
-                    let body = encode(&merged.unwrap_or(false));
-                    let _ = reply.send(body.map_err(|error| Unreadable { why: error.to_string() }));
-                    drop(admission);
-                });
-            }
-            Err(error) => {
-                dropped("unreadable");
-                tracing::warn!(%from, %error, "replication request refused");
-                let _ = reply.send(unreadable(error.to_string()));
-            }
         }
     }
 
@@ -286,7 +241,7 @@ impl RunningReplicaStore {
     fn cast(&self, to: &MemberId, message: &Message) -> Result<(), CastError> {
         // These messages never exceed the size limit.
         let body = encode(message).unwrap_or_default();
-        self.context.cluster.cast(to, REPLICATION, Urgency::Needed, body).inspect_err(|_| dropped("unsent"))
+        self.context.cluster.cast(to, REPLICATION.topic, Urgency::Needed, body).inspect_err(|_| dropped("unsent"))
     }
 }
 

@@ -1,28 +1,23 @@
 //! Messages of a room's host to the replica stores of other nodes.
 
 use crate::continuity::replication::message::MERGE_TIMEOUT;
+use crate::continuity::replication::serve::{MergeDocument, REPLICATION};
 use crate::node_context::NodeContext;
 use bytes::Bytes;
-use serde::Serialize;
 use starling_cluster::limits::BODY_BYTES_MAX;
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::{CastError, Topic, Urgency};
+use starling_cluster::messaging::{CallError, CastError, Urgency};
 use starling_placement::Epoch;
 use starling_protocol::RoomName;
-use starling_room_logic::continuity::wire::{Call, Message};
+use starling_room_logic::continuity::wire::Message;
 use starling_room_logic::{Document, Failure, MergeSource};
-use starling_runtime::encoding::{WireError, decode, encode};
-
-/// Bodies of [`Message`] (casts) and [`Call`].
-pub(crate) const REPLICATION: Topic = Topic(0x0300);
+use starling_runtime::encoding::{WireError, encode};
+use starling_runtime::node_calls::call_node;
 
 /// Sends a message of a room. Returns the failure that the room has to know.
 pub(crate) fn send_replication(context: &NodeContext, to: &MemberId, mut message: Message) -> Option<Failure> {
-    let body = encode_within_limit(&mut message, |message| match message {
-        Message::Snapshot { document, .. } => Some(document),
-        _ => None,
-    });
-    let failure = match body.map(|body| context.cluster.cast(to, REPLICATION, Urgency::Needed, body)) {
+    let body = encode_within_limit(&mut message);
+    let failure = match body.map(|body| context.cluster.cast(to, REPLICATION.topic, Urgency::Needed, body)) {
         Some(Ok(())) => return None,
         Some(Err(CastError::Congested(_))) => Failure::Congested,
         Some(Err(CastError::NoLink(_))) => Failure::NoLink,
@@ -42,13 +37,17 @@ pub(crate) fn send_replication(context: &NodeContext, to: &MemberId, mut message
     }
 }
 
-/// Encodes a message that contains a document. Its older reliable messages are dropped until the message fits the limit; `None` if
-/// it does not fit without any.
-fn encode_within_limit<M: Serialize>(message: &mut M, document: fn(&mut M) -> Option<&mut Document>) -> Option<Bytes> {
+/// Encodes a message. A snapshot's older reliable messages are dropped until it fits the limit; `None` if it does not fit without any.
+fn encode_within_limit(message: &mut Message) -> Option<Bytes> {
+    let shrink = |message: &mut Message| match message {
+        Message::Snapshot { document, .. } => document.drop_older_messages(),
+        _ => false,
+    };
+
     loop {
         match encode(message) {
             Ok(body) => return Some(body),
-            Err(WireError::TooLarge { .. }) if document(message).is_some_and(Document::drop_older_messages) => {}
+            Err(WireError::TooLarge { .. }) if shrink(message) => {}
             Err(error) => {
                 tracing::warn!(%error, limit = BODY_BYTES_MAX, "room document not sent");
                 return None;
@@ -66,17 +65,15 @@ pub(crate) async fn merge_into(
     document: Box<Document>,
     source: MergeSource,
 ) -> Option<bool> {
-    let body =
-        encode_within_limit(&mut Call::Merge { room: room.clone(), epoch, document, source }, |call| match call {
-            Call::Merge { document, .. } => Some(document),
-            Call::Fetch { .. } => None,
-        });
-
-    match context.cluster.call(winner, REPLICATION, body?, MERGE_TIMEOUT).await {
-        Ok(answer) => decode(&answer).ok(),
-        Err(error) => {
-            tracing::info!(%room, %winner, %error, "room document not merged by the new host");
-            None
+    let mut request = MergeDocument { room, epoch, document, source };
+    loop {
+        match call_node(&*context.cluster, winner, &request, MERGE_TIMEOUT).await {
+            Ok(is_merged) => return Some(is_merged),
+            Err(CallError::TooLarge { .. }) if request.document.drop_older_messages() => {}
+            Err(error) => {
+                tracing::info!(room = %request.room, %winner, %error, "room document not merged by the new host");
+                return None;
+            }
         }
     }
 }

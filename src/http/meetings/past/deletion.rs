@@ -1,8 +1,6 @@
 //! Deletion of past meetings and recordings by their owner.
 
 use super::sessions::{Archive, Session};
-use crate::audit::AuditAction;
-use crate::erasure::{Name, Subject};
 use crate::http::egress_facts::has_file;
 use crate::http::meetings::own_recordings::own_recording;
 use crate::http::meetings::ownership::{LoggedIn, own_meeting};
@@ -16,7 +14,9 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde_json::json;
 use starling_access::OwnerAction;
+use starling_audit::AuditAction;
 use starling_egress::EgressError;
+use starling_erasure::{Name, Subject};
 use starling_meeting::breakouts::room_name;
 use starling_objects::{Entry, Kind};
 use starling_protocol::RoomName;

@@ -2,7 +2,6 @@
 
 use super::bodies::{ShareRequest, SharedLink};
 use super::sessions::Archive;
-use crate::audit::AuditAction;
 use crate::http::json_body::read_json;
 use crate::http::meetings::authors::is_valid_share;
 use crate::http::meetings::ownership::{LoggedIn, own_meeting};
@@ -20,6 +19,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde_json::json;
 use starling_access::OwnerAction;
+use starling_audit::AuditAction;
 use starling_protocol::RoomName;
 use starling_stored_meetings::{Share, StoredMeeting};
 use std::sync::Arc;

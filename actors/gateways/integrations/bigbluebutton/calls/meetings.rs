@@ -11,7 +11,6 @@ use crate::bigbluebutton::xml::Xml;
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
-use starling_cluster::member::Member;
 use starling_node::RoomCall;
 use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit::{self as lk, TrackSource};
@@ -56,20 +55,6 @@ impl BigBlueButton {
 
     /// Checks that the cluster can hold a meeting, and adds its documents.
     async fn prepare(&self, mut meeting: Meeting, request: &Request, body: Bytes) -> Result<Meeting, Failure> {
-        let reach = self.rooms.context().reach.get();
-        if let Some(older) = reach.view().living().find(|member| member.predates_integrations()) {
-            return Err(Failure::unavailable(format!(
-                "node {} needs an upgrade to apply the settings of meetings",
-                older.id.node_id
-            )));
-        }
-
-        if let Some(settings) = &mut meeting.settings
-            && reach.view().living().any(Member::predates_votes)
-        {
-            settings.restrictions.widen_chat_lock();
-        }
-
         if self.registry.table().has_open(&request.application, OPEN_MAX) {
             return Err(Failure::new(
                 "maxMeetingsReached",

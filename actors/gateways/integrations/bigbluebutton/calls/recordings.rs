@@ -170,9 +170,6 @@ impl BigBlueButton {
     pub(super) async fn update_recordings(&self, request: &Request) -> Result<Xml, Failure> {
         let changes = request.metadata()?;
         let protects = request.flag("protect")?;
-        if protects == Some(true) {
-            self.require_upgraded("protected recordings")?;
-        }
 
         let mut rows = Vec::new();
         for mut meeting in self.named(request)? {
