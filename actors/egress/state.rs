@@ -64,7 +64,7 @@ impl EgressState {
         let waiting =
             self.recordings.iter().filter(|(id, it)| it.awaits_composition() && !self.composing.contains_key(*id));
         let waiting = waiting.count();
-        // The minutes are 0 only without any work, which tells this node from a released one.
+        // The minutes are 0 only without any work.
         let minutes_min = u32::from(waiting + self.composing.len() > 0);
         RecordingLoad {
             capturing: count(self.captures_except("")),

@@ -1,9 +1,7 @@
 //! Files that participants send to the chat of their room.
 
-use crate::room_calls::CallFailure;
 use crate::rooms::Rooms;
 use starling_objects::{ChatFile, ConversionError, FileBody, FileError, NewFile, Objects};
-use starling_placement::RoomHints;
 use starling_protocol::livekit as lk;
 use starling_room_logic::RoomCall;
 use starling_runtime::calls::Unavailable;
@@ -38,11 +36,7 @@ impl Rooms {
 
     async fn with_meeting_start(&self, mut new: NewFile) -> Result<NewFile, Unavailable> {
         if new.meeting_start_ms.is_none() {
-            let room: Option<lk::Room> = match self.route_call(&new.room, RoomCall::Room, &RoomHints::default()).await {
-                // The oldest released hosts lack this call, so all files of the room count.
-                Err(CallFailure::Unreadable(_)) => None,
-                answer => answer.map_err(Unavailable::from)?.message(),
-            };
+            let room: Option<lk::Room> = self.call(&new.room, RoomCall::Room).await?.message();
             new.meeting_start_ms = room.map(|room| room.creation_time_ms);
         }
         Ok(new)

@@ -19,7 +19,6 @@ use starling_rooms::RoomMessage;
 use starling_runtime::calls::{REQUEST_WAIT_MAX, Unavailable, ask, ask_within};
 use starling_runtime::clock;
 use starling_runtime::ids::Ids;
-use starling_runtime::service::CallError;
 use std::time::Duration;
 use tokio::time::{sleep, timeout, timeout_at};
 
@@ -33,9 +32,6 @@ pub(crate) enum CallFailure {
     /// Placement has found no host.
     #[error(transparent)]
     Placement(JoinError),
-    /// The host runs another version, or the message is too large.
-    #[error("the room's node cannot read the request: {0}")]
-    Unreadable(CallError),
     #[error(transparent)]
     Unavailable(Unavailable),
 }
@@ -130,7 +126,9 @@ impl Rooms {
         if *host == self.context().me {
             return Ok(CallEvent::Replied(self.perform_attempt(room, call, attempt).await));
         }
-        relay::send_attempt(&self.relay, host, room, call, attempt).await.map_err(CallFailure::Unreadable)
+        relay::send_attempt(&self.relay, host, room, call, attempt).await.map_err(|error| {
+            CallFailure::Unavailable(Unavailable::new(format!("the room's node cannot read the request: {error}")))
+        })
     }
 
     /// Performs a call for a room of this node. Like a join, it waits while the room starts or is frozen.

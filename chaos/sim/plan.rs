@@ -37,7 +37,7 @@ pub struct Plan {
     pub balanced: bool,
     /// People come and go, and an autoscaler starts and ends machines, up to `nodes`.
     pub scaled: bool,
-    /// Hosts send heartbeats. They do not while a released node is a member.
+    /// Hosts send heartbeats. Without them, as if all were lost, only gossip finds a failure.
     pub heartbeats: bool,
     /// Applications use the server API.
     pub applications: bool,

@@ -19,18 +19,16 @@ const VERSION: &str = "ver";
 const CAPACITY: &str = "cap";
 pub(super) const LOAD: &str = "load";
 const DRAINING: &str = "drain";
-/// Always set. Version 0.3.0 uses subrooms and heartbeats only with nodes that publish these keys.
-const SUBROOMS: &str = "sub";
-const HEARTBEATS: &str = "beat";
-const CATALOG: &str = "cat";
-const INTEGRATIONS: &str = "int";
-const VOTES: &str = "vote";
+/// Always set. 0.3.0 refuses features, or does without them, while a member lacks one of these keys.
+const FEATURES: [&str; 5] = ["sub", "beat", "cat", "int", "vote"];
 const TELEPHONE: &str = "tel";
 const HEALTH: &str = "health";
 const PROBLEMS: &str = "prob";
 const PAUSE: &str = "pause";
 /// Written last and therefore received last: metadata counts as complete once this key is there.
 const READY: &str = "ready";
+/// Numbers in the value of [`LOAD`].
+const LOAD_NUMBERS: usize = 23;
 
 /// A metadata value above the limit, which would block chitchat.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -49,7 +47,7 @@ pub struct MetadataTooLarge {
 pub fn encode(metadata: &NodeMetadata) -> Result<Vec<(&'static str, String)>, MetadataTooLarge> {
     let roles: Vec<&str> = metadata.roles.iter().map(|role| role_name(*role)).collect();
     let Capacity { cpu_millicores, egress_mbps } = metadata.capacity;
-    let pairs = vec![
+    let mut pairs = vec![
         (HTTP, metadata.http.clone()),
         (MEDIA, format_media(&metadata.media)),
         (ROLES, roles.join(",")),
@@ -62,14 +60,10 @@ pub fn encode(metadata: &NodeMetadata) -> Result<Vec<(&'static str, String)>, Me
         (PROBLEMS, Vec::from_iter(metadata.problems.iter().map(|problem| problem.name())).join(",")),
         (PAUSE, metadata.paused_since_ms.map(|since_ms| since_ms.to_string()).unwrap_or_default()),
         (DRAINING, format_flag(metadata.draining).to_owned()),
-        (SUBROOMS, format_flag(true).to_owned()),
-        (HEARTBEATS, format_flag(true).to_owned()),
-        (CATALOG, format_flag(metadata.has_catalog).to_owned()),
-        (INTEGRATIONS, format_flag(metadata.has_integrations).to_owned()),
-        (VOTES, format_flag(metadata.has_votes).to_owned()),
-        (TELEPHONE, format_flag(metadata.has_telephone).to_owned()),
-        (READY, format_flag(metadata.ready).to_owned()),
     ];
+    pairs.extend(FEATURES.map(|key| (key, format_flag(true).to_owned())));
+    pairs.push((TELEPHONE, format_flag(metadata.has_telephone).to_owned()));
+    pairs.push((READY, format_flag(metadata.ready).to_owned()));
 
     match pairs.iter().find(|(_, value)| value.len() > METADATA_VALUE_BYTES_MAX) {
         Some((key, value)) => Err(MetadataTooLarge { key, bytes: value.len() }),
@@ -84,14 +78,7 @@ pub fn decode<'a>(
     pairs: impl Iterator<Item = (&'a str, &'a str)>,
     unreadable: &mut u64,
 ) -> Option<NodeMetadata> {
-    let mut metadata = NodeMetadata {
-        roles: BTreeSet::new(),
-        has_catalog: false,
-        has_integrations: false,
-        has_votes: false,
-        ready: false,
-        ..NodeMetadata::new(member.clone())
-    };
+    let mut metadata = NodeMetadata { roles: BTreeSet::new(), ready: false, ..NodeMetadata::new(member.clone()) };
 
     let mut complete = false;
     for (key, value) in pairs {
@@ -108,10 +95,7 @@ pub fn decode<'a>(
             PROBLEMS => assign(&mut metadata.problems, Some(problems(value))),
             PAUSE => value.is_empty() || assign(&mut metadata.paused_since_ms, value.parse().ok().map(Some)),
             DRAINING => assign(&mut metadata.draining, parse_flag(value)),
-            CATALOG => assign(&mut metadata.has_catalog, parse_flag(value)),
-            VOTES => assign(&mut metadata.has_votes, parse_flag(value)),
             TELEPHONE => assign(&mut metadata.has_telephone, parse_flag(value)),
-            INTEGRATIONS => assign(&mut metadata.has_integrations, parse_flag(value)),
             READY => {
                 complete = true;
                 assign(&mut metadata.ready, parse_flag(value))
@@ -219,94 +203,49 @@ fn capacity(value: &str) -> Option<Capacity> {
     Some(Capacity { cpu_millicores, egress_mbps })
 }
 
-fn format_load(load: Load) -> String {
-    let Load {
-        cpu_millicores,
-        egress_mbps,
-        egress_kbps,
-        rooms,
-        participants,
-        control_lag_ms,
-        media_lag_ms,
-        recordings,
-        noticing_participants,
-        refused_rooms,
-        shedding,
-        calls,
-    } = load;
-
-    let RecordingLoad {
-        capturing,
-        waiting,
-        composing,
-        slots,
-        ffmpeg_millicores,
-        capture_slots,
-        unstarted,
-        stream_millicores,
-        waiting_stream_millicores,
-        cores,
-        work_minutes,
-        assisting,
-    } = recordings;
-
-    let numbers = [
-        [cpu_millicores, egress_mbps, rooms, participants, control_lag_ms],
-        [media_lag_ms, capturing, waiting, composing, slots],
-    ];
-    numbers
-        .as_flattened()
-        .iter()
-        .chain([&egress_kbps, &ffmpeg_millicores, &capture_slots, &unstarted, &noticing_participants, &refused_rooms])
-        .chain([&stream_millicores, &waiting_stream_millicores, &u32::from(shedding), &calls])
-        .chain([&cores, &work_minutes, &assisting])
-        .map(u32::to_string)
-        .collect::<Vec<_>>()
-        .join(",")
+fn format_load(mut load: Load) -> String {
+    let mut shedding = load.shedding.into();
+    places(&mut load, &mut shedding).map(|number| number.to_string()).join(",")
 }
 
-/// Parses a load. Earlier versions publish only the first 4, 6, 10, 11, 12, 16, 18, 19 or 20 numbers.
 fn load(value: &str) -> Option<Load> {
-    let [cpu_millicores, egress_mbps, rooms, participants] = numbers(value)?;
-    let [_, _, _, _, control_lag_ms, media_lag_ms] = numbers(value).unwrap_or_default();
-    let [_, _, _, _, _, _, capturing, waiting, composing, slots] = numbers(value).unwrap_or_default();
-    let [.., ffmpeg_millicores] = numbers::<12>(value).unwrap_or_default();
-    let [.., capture_slots, unstarted, noticing_participants, refused_rooms] = numbers::<16>(value).unwrap_or_default();
-    let [.., stream_millicores, waiting_stream_millicores] = numbers::<18>(value).unwrap_or_default();
-    let [.., cores, work_minutes, assisting] = numbers::<23>(value).unwrap_or_default();
+    let mut load = Load::default();
+    let mut shedding = 0;
+    for (place, number) in places(&mut load, &mut shedding).into_iter().zip(numbers::<LOAD_NUMBERS>(value)?) {
+        *place = number;
+    }
+    load.shedding = u8::try_from(shedding).unwrap_or(u8::MAX);
+    Some(load)
+}
 
-    let recordings = RecordingLoad {
-        capturing,
-        waiting,
-        composing,
-        slots,
-        ffmpeg_millicores,
-        capture_slots,
-        unstarted,
-        stream_millicores,
-        waiting_stream_millicores,
-        cores,
-        work_minutes,
-        assisting,
-    };
-
-    let [.., egress_kbps] = numbers::<11>(value).unwrap_or_default();
-    let [.., shedding] = numbers::<19>(value).unwrap_or_default();
-    let [.., calls] = numbers::<20>(value).unwrap_or_default();
-    Some(Load {
-        cpu_millicores,
-        egress_mbps,
-        egress_kbps,
-        rooms,
-        participants,
-        control_lag_ms,
-        media_lag_ms,
-        recordings,
-        noticing_participants,
-        refused_rooms,
-        shedding: u8::try_from(shedding).unwrap_or(u8::MAX),
-        calls,
-    })
+/// The numbers of a load in their published order.
+fn places<'a>(load: &'a mut Load, shedding: &'a mut u32) -> [&'a mut u32; LOAD_NUMBERS] {
+    let recordings = &mut load.recordings;
+    [
+        &mut load.cpu_millicores,
+        &mut load.egress_mbps,
+        &mut load.rooms,
+        &mut load.participants,
+        &mut load.control_lag_ms,
+        &mut load.media_lag_ms,
+        &mut recordings.capturing,
+        &mut recordings.waiting,
+        &mut recordings.composing,
+        &mut recordings.slots,
+        &mut load.egress_kbps,
+        &mut recordings.ffmpeg_millicores,
+        &mut recordings.capture_slots,
+        &mut recordings.unstarted,
+        &mut load.noticing_participants,
+        &mut load.refused_rooms,
+        &mut recordings.stream_millicores,
+        &mut recordings.waiting_stream_millicores,
+        shedding,
+        &mut load.calls,
+        &mut recordings.cores,
+        &mut recordings.work_minutes,
+        &mut recordings.assisting,
+    ]
 }
 
 /// Parses the first `N` numbers; a later version may append more.

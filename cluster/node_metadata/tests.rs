@@ -54,9 +54,6 @@ fn metadata(member: &MemberId) -> NodeMetadata {
                 .map(|address| address.parse().expect("address"))
                 .into(),
         ),
-        has_catalog: true,
-        has_integrations: true,
-        has_votes: true,
         has_telephone: true,
         health: Health { fault: Some(Fault::PacketLoss), is_out_of_service: true },
         problems: [crate::member::Problem::DiskFull, crate::member::Problem::NoFfmpeg].into(),
@@ -141,10 +138,7 @@ fn recovery_ends_only_the_drain_that_the_fault_began() {
 }
 
 #[test]
-fn missing_and_short_lags_are_zero() {
-    let (metadata, unreadable) = read(&id("b", 2), &[("load", "50,5,3,17"), ("ready", "1")]);
-    let load = Load { cpu_millicores: 50, egress_mbps: 5, rooms: 3, participants: 17, ..Load::default() };
-    assert_eq!((metadata.map(|metadata| metadata.load), unreadable), (Some(load), 0));
+fn short_lags_are_zero() {
     let published_lag = |ms| quantised(Load { media_lag_ms: ms, ..Load::default() }).media_lag_ms;
     assert_eq!([0, 15, 16, 17, 100, u32::MAX].map(published_lag), [0, 0, 16, 32, 128, u32::MAX]);
 }

@@ -72,9 +72,7 @@ pub struct Load {
     pub cpu_millicores: u32,
     /// Outgoing megabits per second.
     pub egress_mbps: u32,
-    /// Outgoing kilobits per second, for operators: `egress_mbps` is too coarse for a few small rooms. 0 from nodes of
-    /// earlier versions.
-    #[serde(default)]
+    /// Outgoing kilobits per second, for operators: `egress_mbps` is too coarse for a few small rooms.
     pub egress_kbps: u32,
     /// Hosted rooms.
     pub rooms: u32,
@@ -86,18 +84,14 @@ pub struct Load {
     pub media_lag_ms: u32,
     /// Work on recordings.
     pub recordings: RecordingLoad,
-    /// Participants whose clients would notice a move of their room. 0 from nodes of earlier versions.
-    #[serde(default)]
+    /// Participants whose clients would notice a move of their room.
     pub noticing_participants: u32,
-    /// Rooms that this process has refused for lack of capacity since its start. 0 from nodes of earlier versions.
-    #[serde(default)]
+    /// Rooms that this process has refused for lack of capacity since its start.
     pub refused_rooms: u32,
     /// How far the node has reduced video because it is overloaded: 0 not at all, 1 no high layers, 2 lowest layers only,
     /// 3 also lowest frame rate, 4 only cameras of speakers, 5 no cameras, 6 shared screens at their lowest rate, 7 no video.
-    #[serde(default)]
     pub shedding: u8,
-    /// Telephone calls. 0 from nodes of earlier versions.
-    #[serde(default)]
+    /// Telephone calls.
     pub calls: u32,
 }
 
@@ -120,30 +114,21 @@ pub struct RecordingLoad {
     pub composing: u32,
     /// Recordings that the node composes at the same time at most; 0 without the role `transcode`.
     pub slots: u32,
-    /// Thousandths of a CPU core that the ffmpeg processes of compositions use. 0 from nodes of earlier versions.
-    #[serde(default)]
+    /// Thousandths of a CPU core that the ffmpeg processes of compositions use.
     pub ffmpeg_millicores: u32,
-    /// Recordings that the node captures at the same time at most; 0 = no limit, as from nodes of earlier versions.
-    #[serde(default)]
+    /// Recordings that the node captures at the same time at most; 0 = no limit.
     pub capture_slots: u32,
-    /// Recordings of the node's rooms that have not started, because no node can store them. 0 from nodes of earlier versions.
-    #[serde(default)]
+    /// Recordings of the node's rooms that have not started, because no node can store them.
     pub unstarted: u32,
     /// Thousandths of a CPU core that live streams have reserved. The node's load includes them.
-    #[serde(default)]
     pub stream_millicores: u32,
     /// Thousandths of a CPU core that streams of the node's rooms need, which no node has free.
-    #[serde(default)]
     pub waiting_stream_millicores: u32,
-    /// Cores on which the node encodes parts of compositions; 0 without the role `transcode`, and from nodes of earlier versions.
-    #[serde(default)]
+    /// Cores on which the node encodes parts of compositions; 0 without the role `transcode`.
     pub cores: u32,
-    /// Minutes of one core that the waiting and running compositions still need; at least 1 if there is any. 0 from nodes of earlier
-    /// versions.
-    #[serde(default)]
+    /// Minutes of one core that the waiting and running compositions still need; at least 1 if there is any.
     pub work_minutes: u32,
-    /// Recordings of which the node encodes parts early, or for another node. 0 from nodes of earlier versions.
-    #[serde(default)]
+    /// Recordings of which the node encodes parts early, or for another node.
     pub assisting: u32,
 }
 
@@ -191,7 +176,6 @@ pub struct NodeMetadata {
     /// Region that the operator configured; may be empty.
     pub region: String,
     /// Rack or availability zone, whose machines may fail together; may be empty.
-    #[serde(default)]
     pub zone: String,
     /// Version of the software.
     pub version: String,
@@ -204,32 +188,18 @@ pub struct NodeMetadata {
     /// URL of the node's HTTP and WebSocket port as other nodes reach it, such as `http://10.0.0.1:7880`; may be empty.
     pub http: String,
     /// Addresses at which clients send media to the node. Relays of other nodes send to no other ones.
-    #[serde(default)]
     pub media: Vec<MediaAddresses>,
-    /// The node has the catalog of objects. False from nodes of earlier versions.
-    #[serde(default)]
-    pub has_catalog: bool,
-    /// The node has the meetings of applications, and the locks that hide guests. False from nodes of earlier versions.
-    #[serde(default)]
-    pub has_integrations: bool,
-    /// The node votes on retention. False from nodes of earlier versions.
-    #[serde(default)]
-    pub has_votes: bool,
-    /// The node has a SIP port. False from nodes of earlier versions.
-    #[serde(default)]
+    /// The node has a SIP port.
     pub has_telephone: bool,
     /// The node accepts rooms. False until it has joined the cluster.
     pub ready: bool,
     /// The node accepts no new rooms and migrates those that it hosts.
     pub draining: bool,
-    /// Whether clients can use the node. Without a fault from nodes of earlier versions.
-    #[serde(default)]
+    /// Whether clients can use the node.
     pub health: Health,
-    /// The problems that need an operator. Empty from nodes of earlier versions.
-    #[serde(default)]
+    /// The problems that need an operator.
     pub problems: BTreeSet<Problem>,
     /// When the node last served before the whole cluster was off for months, milliseconds since the epoch.
-    #[serde(default)]
     pub paused_since_ms: Option<i64>,
 }
 
@@ -247,9 +217,6 @@ impl NodeMetadata {
             load: Load::default(),
             http: String::new(),
             media: Vec::new(),
-            has_catalog: true,
-            has_integrations: true,
-            has_votes: true,
             has_telephone: false,
             ready: true,
             draining: false,
@@ -364,24 +331,6 @@ impl Member {
     pub fn problems(&self) -> impl Iterator<Item = Problem> {
         let metadata = if self.is_alive() { self.metadata.as_ref() } else { None };
         metadata.into_iter().flat_map(|metadata| metadata.problems.iter().copied())
-    }
-
-    /// True if the member's metadata has arrived and shows a version without the catalog of objects.
-    #[must_use]
-    pub fn predates_catalog(&self) -> bool {
-        self.metadata.as_ref().is_some_and(|metadata| !metadata.has_catalog)
-    }
-
-    /// True if the member's metadata has arrived and shows a version without integrations.
-    #[must_use]
-    pub fn predates_integrations(&self) -> bool {
-        self.metadata.as_ref().is_some_and(|metadata| !metadata.has_integrations)
-    }
-
-    /// True if the member's metadata has arrived and shows a version before 0.3.0, which brought the votes on retention.
-    #[must_use]
-    pub fn predates_votes(&self) -> bool {
-        self.metadata.as_ref().is_some_and(|metadata| !metadata.has_votes)
     }
 
     /// True while the member is listed for operators.

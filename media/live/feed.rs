@@ -37,10 +37,8 @@ pub struct Demand {
     pub sizes: BTreeMap<String, Size>,
     /// Tracks that wait for a key frame.
     pub key_frames: BTreeSet<String>,
-    /// Visible tracks whose tile is empty. Released nodes name none.
-    #[serde(default)]
+    /// Visible tracks whose tile is empty.
     pub blank: BTreeSet<String>,
-    /// Seconds so far for which sound came too late. Released nodes count none.
-    #[serde(default)]
+    /// Seconds so far for which sound came too late.
     pub late_sound_s: u32,
 }

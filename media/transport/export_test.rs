@@ -8,7 +8,7 @@ use super::test_client::*;
 use super::*;
 use crate::packet::EncryptRtp;
 
-/// Imports a transport like one of a released node, which does not export the sending half of its association.
+/// Imports a transport without the sending half of its association.
 fn restarted(server: &Transport, now: Instant) -> Transport {
     let state = TransportState { sent: None, ..server.export(now).unwrap() };
     Transport::import(state, now).unwrap()

@@ -22,7 +22,7 @@ const OUT_OF_ORDER_MAX: usize = 1_024;
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(super) struct PreviousAssociation {
     pub(super) tag: u32,
-    /// The client's tag, with which its messages are acknowledged. Released nodes do not export it.
+    /// The client's tag, with which its messages are acknowledged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) client_tag: Option<u32>,
     #[serde(rename = "highest")]

@@ -103,13 +103,8 @@ pub struct Payload {
     /// Whether NACK is negotiated (`a=rtcp-fb … nack`).
     pub nack: bool,
     /// Whether transport-wide feedback is negotiated: the header extension in this section, and `a=rtcp-fb …
-    /// transport-cc`. Older nodes do not export it, and numbered every packet.
-    #[serde(default = "transport_cc_of_older_nodes")]
+    /// transport-cc`.
     pub transport_cc: bool,
-}
-
-const fn transport_cc_of_older_nodes() -> bool {
-    true
 }
 
 /// Header extension ids (1 to 255) of one BUNDLE group; `None` if not negotiated.

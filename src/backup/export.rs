@@ -118,11 +118,7 @@ async fn read_patiently(rooms: &Rooms, entry: &Entry, from: u64) -> io::Result<B
     Err(io::Error::other(format!("{} can no longer be read", entry.id)))
 }
 
-/// The egress service also reaches the recordings of older nodes.
 async fn read(rooms: &Rooms, entry: &Entry, from: u64) -> Option<Bytes> {
-    let part = match entry.kind() {
-        Kind::Recording => rooms.egress().read_recording(&entry.id, entry.bytes(), from).await,
-        _ => rooms.objects().read(entry, from).await.ok(),
-    };
+    let part = rooms.objects().read(entry, from).await.ok();
     part.filter(|part| part.length == entry.bytes() && !part.bytes.is_empty()).map(|part| part.bytes)
 }

@@ -81,9 +81,6 @@ pub(crate) fn all_pages(
     {
         let page =
             get(flags, now_s, &format!("/admin/api/v1/{name}?limit={}&after={after}{filter}", limit.min(1_000)))?;
-        if page.get("next").is_none() && !filter.is_empty() {
-            return Err(format!("the node has an older version, which cannot filter {name}").into());
-        }
         items.extend_from_slice(list(&page[name]));
         next = page["next"].as_str().map(encode_segment);
     }

@@ -90,7 +90,7 @@ pub(crate) struct MeetingSettings {
 }
 
 impl MeetingSettings {
-    /// The fields of the request. Those without a flag are left out, because released nodes refuse them.
+    /// The fields of the request. Those without a flag are left out, and so stay as they are.
     fn fields(&self) -> impl Iterator<Item = (&'static str, Value)> {
         let locks = self.locks.as_ref().map(|locks| locks.iter().filter(|lock| *lock != "none").collect::<Vec<_>>());
         let fields = [

@@ -126,8 +126,7 @@ pub(crate) fn erase(command: &EraseCommand, now_s: fn() -> i64) -> Result<(), An
     let remaining = format!("Not erased:{}", indented(list(&done["remaining"]).iter().map(text)));
 
     let erased = erased_items(&done);
-    // Older nodes do not send `found`.
-    if done["found"] == true || !erased.is_empty() {
+    if done["found"] == true {
         let head = if *dry_run { "Would erase" } else { "Erased" };
         print_answer(flags, &done, &format!("{head} {name} from:{}\n{remaining}", indented(erased)));
         return Ok(());

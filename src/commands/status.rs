@@ -20,12 +20,7 @@ pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dy
             other => other?,
         };
 
-        let scaling = match client.get("/admin/api/v1/scaling").await {
-            // Nodes of earlier versions give no advice.
-            Err(AdminError::Status { status: 404, .. }) => Value::Null,
-            other => other?,
-        };
-
+        let scaling = client.get("/admin/api/v1/scaling").await?;
         let may_have_trunks = rooms.is_null() || large_rooms(&rooms).next().is_some();
         let trunks = if may_have_trunks { client.get("/admin/api/v1/trunks").await? } else { Value::Null };
         Ok::<_, AdminError>((cluster, rooms, scaling, trunks))

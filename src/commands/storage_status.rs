@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 /// Objects at risk that are named.
 const NAMED_MAX: usize = 10;
 
-/// Null from a node of an earlier version, and if the role may not see it. A failure becomes a field, so that the rest of the status is still shown.
+/// Null if the role may not see it. A failure becomes a field, so that the rest of the status is still shown.
 pub(crate) async fn request(client: &AdminClient, path: &str) -> Value {
     match client.get(path).await {
-        Err(AdminError::Status { status: 403 | 404, .. }) => Value::Null,
+        Err(AdminError::Status { status: 403, .. }) => Value::Null,
         other => other.unwrap_or_else(|error| json!({ "error": error.to_string() })),
     }
 }

@@ -266,8 +266,7 @@ async fn check_access(
         .call_room(room, RoomCall::Meeting { from, method: InternalMethod::FileAccess.into(), body })
         .await?
     {
-        // A host of an earlier version answers its participants that it has no such method.
-        RoomAnswer::Meeting(reply) if [200, 404].contains(&reply.status) => Ok(()),
+        RoomAnswer::Meeting(reply) if reply.status == 200 => Ok(()),
         RoomAnswer::Meeting(reply) => Err(Refusal::Meeting(reply)),
         // The room has ended. Applications can still fetch its files.
         _ if is_page_token => Err(Refusal::Meeting(Reply::refusal(MeetingError::NotInMeeting))),

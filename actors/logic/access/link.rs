@@ -18,7 +18,7 @@ use starling_protocol::{Realm, RoomName};
 
 /// Longest validity of a link, seconds: 366 days.
 pub const VALIDITY_MAX_S: i64 = 366 * 24 * 3_600;
-/// Marks a link that lasts as long as the series of its meeting. Released nodes read it as 388 days.
+/// Marks a link that lasts as long as the series of its meeting.
 pub const VALIDITY_OF_SERIES: i64 = 0x1ff_ffff;
 /// Bytes of the fields, and of the code that authenticates them.
 const FIELDS_BYTES: usize = 8;

@@ -48,16 +48,6 @@ impl Lock {
         Self::Polls,
     ];
 
-    /// Whether the lock hides guests from each other. Nodes of 0.1.0 lack these locks.
-    pub fn hides_guests(self) -> bool {
-        matches!(self, Self::OtherCameras | Self::People)
-    }
-
-    /// Whether the lock is one of the parts of [`Self::Chat`] that nodes before 0.3.0 cannot lock by themselves.
-    pub fn is_part_of_chat(self) -> bool {
-        matches!(self, Self::PublicChat | Self::Files | Self::Polls)
-    }
-
     /// Name in requests, tags and attributes.
     pub fn name(self) -> &'static str {
         match self {

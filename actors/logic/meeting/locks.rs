@@ -41,7 +41,6 @@ struct RulesCopy {
     rules: BTreeMap<String, bool>,
     #[serde(flatten)]
     removals: RemovalsCopy,
-    /// `None` from released nodes.
     #[serde(default)]
     cohosts: Option<BTreeMap<String, Cohost>>,
     has_page: bool,
@@ -49,7 +48,7 @@ struct RulesCopy {
     language: String,
     /// The event for the hosts in the breakout room.
     state: Value,
-    /// `None` after the rooms have closed, and from released nodes.
+    /// `None` after the rooms have closed.
     #[serde(default)]
     round: Option<Round>,
 }

@@ -174,7 +174,7 @@ methods! {
         /// Gives a breakout room the rules of its main room.
         InheritRules = "inherit-rules",
         /// Reports to a main room that the caller was removed while it was in a breakout room or not connected. The body is its
-        /// [`crate::TokenFacts`], and empty from released nodes.
+        /// [`crate::TokenFacts`].
         Removed = "removed",
         /// Gives a main room the work of the breakout room whose name is the caller's identity. The reply is the body of
         /// [`Self::WorkKept`].
@@ -185,7 +185,7 @@ methods! {
         FindPicture = "find-picture",
         /// Checks whether the caller may download or upload a chat file. The body is a [`crate::FileRequest`].
         FileAccess = "file-access",
-        /// Reads the standing of the token's holder in the body. Hosts of released versions answer 404 or nothing.
+        /// Reads the standing of the token's holder in the body.
         Standing = "standing",
         /// Has the hosts join again whose link is by none of the authors in the body.
         KeepLinkHosts = "keep-link-hosts",

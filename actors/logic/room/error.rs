@@ -16,11 +16,10 @@ pub enum JoinError {
     #[error("token is revoked: its participant was removed or the room closed; join with a newly issued one")]
     #[serde(rename = "PermissionDenied")]
     TokenRevoked,
-    /// A host has removed the person for the rest of the meeting. The meeting page looks for this text. A released signal node
-    /// cannot read the variant, and reports the room as unavailable.
+    /// A host has removed the person for the rest of the meeting. The meeting page looks for this text.
     #[error("a host has removed you for the rest of this meeting")]
     Banned,
-    /// An application or another side has opened the room. A released signal node reports the room as unavailable.
+    /// An application or another side has opened the room. A signal node of 0.3.0 reports the room as unavailable.
     #[error("this room belongs to somebody else, who has opened it first: use a link from there, or another name")]
     OtherRealm,
     /// The token names no identity.

@@ -44,7 +44,7 @@ impl Advisor {
             loads(&view).fold(0_u32, |sum, (_, load)| sum.saturating_add(of(&load.recordings)))
         };
         let unstarted = sum(|it| it.unstarted);
-        let minutes = sum(composition_minutes);
+        let minutes = sum(|load| load.work_minutes);
         let streams = sum(|it| it.waiting_stream_millicores);
 
         self.pools.retain(|name, _| policy.pools.contains_key(name));
@@ -112,14 +112,6 @@ impl Advisor {
             pools: pools.collect(),
             nodes_without_pool: view.living().filter(has_no_pool).map(|member| member.id.node_id.clone()).collect(),
         })
-    }
-}
-
-/// The work for a node's compositions. Released nodes publish only their number, and each counts as a node's work for a quarter of an hour.
-fn composition_minutes(load: &RecordingLoad) -> u32 {
-    match load.work_minutes {
-        0 => load.waiting.saturating_add(load.composing).saturating_mul(15),
-        minutes => minutes,
     }
 }
 

@@ -18,14 +18,9 @@ pub(crate) struct Resources {
 impl Resources {
     /// Resources that the nodes use. ffmpeg is left out: it takes any CPU that is free, and its work counts as compositions.
     pub(crate) fn used<'a>(loads: impl Iterator<Item = &'a Load>) -> Self {
-        loads.fold(Self::default(), |sum, load| {
-            // Nodes of earlier versions publish only megabits.
-            let kbps =
-                if load.egress_kbps > 0 { f64::from(load.egress_kbps) } else { f64::from(load.egress_mbps) * 1_000.0 };
-            Self {
-                cpu_millicores: sum.cpu_millicores + f64::from(load.cpu_millicores),
-                egress_kbps: sum.egress_kbps + kbps,
-            }
+        loads.fold(Self::default(), |sum, load| Self {
+            cpu_millicores: sum.cpu_millicores + f64::from(load.cpu_millicores),
+            egress_kbps: sum.egress_kbps + f64::from(load.egress_kbps),
         })
     }
 

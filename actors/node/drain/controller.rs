@@ -261,7 +261,7 @@ impl Rooms {
             entries: self.relayed().0,
             data: self.data_left(),
             streams: self.streams_left(),
-            is_scale_in: Some(self.drain_controller.running.lock().as_ref().is_some_and(|it| it.drain.is_scale_in())),
+            is_scale_in: self.drain_controller.running.lock().as_ref().is_some_and(|it| it.drain.is_scale_in()),
         }
     }
 

@@ -47,12 +47,12 @@ pub struct DrainProgress {
     /// Number of RTMP, WHIP and WHEP sessions that would end with the node.
     #[serde(default)]
     pub streams: usize,
-    /// Data that only the node has; `None` until it is counted, and from older nodes.
+    /// Data that only the node has; `None` until it is counted.
     #[serde(default)]
     pub data: Option<DataLeft>,
-    /// Whether `starling autoscale` has started the drain, and the node is not stopping yet; `None` from older nodes.
+    /// Whether `starling autoscale` has started the drain, and the node is not stopping yet.
     #[serde(default)]
-    pub is_scale_in: Option<bool>,
+    pub is_scale_in: bool,
 }
 
 /// Room that has not moved yet.

@@ -105,7 +105,7 @@ impl Rooms {
     ) -> Result<T, JoinError> {
         loop {
             match request().await {
-                // Released nodes cannot read this message, so it follows only a refusal.
+                // Most requests find a place at once, so this message follows only a refusal.
                 Err(JoinError::NoCapacity { .. }) if std::mem::take(&mut is_needed) => {
                     self.tell_placement(Input::Needed { room: room.to_owned() });
                 }
@@ -175,7 +175,7 @@ impl Rooms {
     }
 }
 
-/// Released nodes read this error too, and a room answers it with a subroom on another node.
+/// A room answers this error with a subroom on another node.
 fn busy() -> JoinError {
     JoinError::NodeFull { what: "percent of its capacity is in use; try again shortly".into(), limit: 100 }
 }

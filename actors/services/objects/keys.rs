@@ -11,8 +11,7 @@ pub(crate) const TRANSCRIPTS: &str = "transcripts";
 pub(crate) const CONTENT: &str = "content";
 /// End of the id of the part with a room's chat, notes and polls.
 pub(crate) const CONTENT_PART: &str = "-sharedcontent";
-/// Stands between the id of a recording and the name of an attachment. It sorts before the versions of a transcript, of which
-/// released nodes read the last one.
+/// Stands between the id of a recording and the name of an attachment.
 pub(crate) const ATTACHMENT_MARK: &str = "-00";
 /// Name of the attachment by which a recording shows the chat of its room.
 pub(crate) const TIMELINE: &str = "recordedtimes";

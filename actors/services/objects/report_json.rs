@@ -1,5 +1,5 @@
 //! A report as JSON. Its last field is a checksum of the bytes before it, by which a version that the catalog does not know, as after a
-//! crash, differs from a damaged one. Older nodes neither read nor write that field.
+//! crash, differs from a damaged one. Reports of older versions lack that field.
 
 use bytes::Bytes;
 use starling_actor_types::report::Report;

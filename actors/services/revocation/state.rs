@@ -40,24 +40,22 @@ pub struct Revocation {
     pub ends_at: i64,
     /// Id of a withdrawn meeting link of the room; empty: all links up to `links_until`.
     pub link: String,
-    /// Refuses meeting links of the room that were created up to this Unix time. Older nodes skip this field; for them the
-    /// revocation refuses nothing.
+    /// Refuses meeting links of the room that were created up to this Unix time.
     pub links_until: i64,
-    /// Refuses tokens whose `nbf` is before this Unix time. Older nodes skip this field, and go by `issued_until`.
+    /// Refuses tokens whose `nbf` is before this Unix time.
     pub valid_from: i64,
     /// Date of the room's newest meeting link, by the clock of the node that made it. It refuses nothing.
     pub newest_link: i64,
     /// Refuses the meeting page's tokens that were issued up to this Unix time in milliseconds, because their meeting has ended.
-    /// Released nodes skip this field.
     #[serde(skip_serializing_if = "is_zero")]
     pub meeting_ended_ms: i64,
     /// Ends the hosts' tokens that were issued up to this Unix time in milliseconds, unless their holders have entered the meeting. The
-    /// access policy applies it. Released nodes skip this field.
+    /// access policy applies it.
     #[serde(skip_serializing_if = "is_zero")]
     pub unused_hosts_ms: i64,
 }
 
-/// Nodes compare their tables by hashes, so a row that a released node stores whole has the hash that it has there.
+/// Nodes compare their tables by hashes, so a row has the hash that it has at a node of 0.3.0.
 impl Hash for Revocation {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         let Self {

@@ -81,7 +81,7 @@ export class Captions implements CaptionSource {
     if (this.listener) void this.register();
   }
 
-  /** Sends the room's host whether the user reads captions. Older versions refuse the request. */
+  /** Sends the room's host whether the user reads captions. */
   private async register(): Promise<void> {
     const [reads, version] = [this.reads, ++this.version];
     const service = await this.shared.channel().request('captions/read', { reads }).catch(() => NO_SERVICE);

@@ -7,7 +7,6 @@ import type { MeetingKey } from './encryption/meeting-key';
 import { isHost, isLocked } from './person';
 import type { RoomSharedState } from './shared-state';
 import { t } from './text';
-import { ApiError } from './twirp';
 
 /** The topic of chat messages in LiveKit's own user interfaces. */
 const TOPIC = 'lk.chat';
@@ -65,9 +64,9 @@ export class ChatChannel {
     const isReceived = async (): Promise<boolean> => {
       try {
         return (await channel.request('chat/receipt', { id: message.id })).received;
-      } catch (error) {
-        // Older hosts and other LiveKit servers give no receipts.
-        return !this.hasHistory || (error instanceof ApiError && error.message.includes('chat/receipt'));
+      } catch {
+        // Other LiveKit servers give no receipts.
+        return !this.hasHistory;
       }
     };
     return this.outbox.add({ send: () => this.write(message), isReceived });

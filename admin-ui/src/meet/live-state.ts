@@ -26,7 +26,7 @@ export class LiveState {
     return this.room.isRecording && this.state?.live === true;
   }
 
-  /** Without the host's response, as from an older version, the flag counts as a recording. */
+  /** Without the host's response, the flag counts as a recording. */
   get isRecorded(): boolean {
     return this.room.isRecording && (this.state?.recording ?? true);
   }

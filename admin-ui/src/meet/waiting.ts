@@ -50,7 +50,7 @@ export function watchHosts(session: LiveSession, report: (isStranded: boolean) =
   let isWatched = true;
   void (async () => {
     while (isWatched) {
-      // Older hosts lack the request.
+      // After a failure, the next round asks again.
       const state = await session.shared.request('hosts/state', {}).catch(() => undefined);
       if (isWatched && state) report(state.stranded > 0);
       await new Promise(resolve => setTimeout(resolve, HOSTS_MS));

@@ -99,10 +99,9 @@ fn node_path(node: &NodeId, action: &str) -> String {
 }
 
 fn drain_state(drain: &Value) -> Result<DrainState, String> {
-    Ok(match (drain["stage"].as_str(), drain["scale_in"].as_bool()) {
+    Ok(match (drain["stage"].as_str(), drain["scale_in"] == true) {
         (Some("serving"), _) => DrainState::Serving,
-        (Some(_), None) => DrainState::Unsupported,
-        (Some(_), Some(false)) => DrainState::Foreign,
+        (Some(_), false) => DrainState::Foreign,
         (Some("drained"), _) if drain["rooms_left"] == 0 && drain["data_left"] == 0 => DrainState::Drained,
         (Some("moving" | "drained"), _) => DrainState::Moving,
         (Some("late"), _) => DrainState::Late(obstacle(drain)),
@@ -135,7 +134,6 @@ mod tests {
         assert_eq!(state("drained", json!(true), json!(2)), Ok(DrainState::Moving));
         assert_eq!(state("drained", json!(true), Value::Null), Ok(DrainState::Moving));
         assert_eq!(state("drained", json!(false), json!(0)), Ok(DrainState::Foreign));
-        assert_eq!(state("drained", Value::Null, Value::Null), Ok(DrainState::Unsupported));
         assert_eq!(state("new", json!(true), json!(0)), Err("unknown stage \"new\"".into()));
     }
 }

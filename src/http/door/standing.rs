@@ -3,11 +3,10 @@
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use crate::room_backend::RoomBackend;
-use starling_actor_types::standing::{Participation, Standing, TokenHolder};
+use starling_actor_types::standing::{Standing, TokenHolder};
 use starling_meeting::breakouts::main_room;
 use starling_meeting::method::InternalMethod;
 use starling_node::{RoomAnswer, RoomCall, Unavailable};
-use starling_protocol::livekit as lk;
 use starling_protocol::token::{Claims, VideoGrants};
 use starling_protocol::{ParticipantIdentity, RoomName};
 
@@ -74,44 +73,6 @@ async fn ask(rooms: &dyn RoomBackend, room: &RoomName, claims: &Claims) -> Resul
     let call = RoomCall::Meeting { from, method: InternalMethod::Standing.into(), body };
     let RoomAnswer::Meeting(reply) = rooms.call_room(room, call).await? else { return Ok(None) };
 
-    if reply.status == 404 {
-        return ask_released_host(rooms, room, claims).await;
-    }
-    let unreadable = |_| Unavailable::new("the room does not report on the participant");
-    Ok(Some(serde_json::from_slice(reply.body.as_ref()).map_err(unreadable)?))
-}
-
-/// A host of a released version knows only who is connected.
-async fn ask_released_host(
-    rooms: &dyn RoomBackend,
-    room: &RoomName,
-    claims: &Claims,
-) -> Result<Option<Standing>, Refusal> {
-    let info = match rooms.call_room(room, RoomCall::Room).await {
-        Ok(answer) => answer.message::<lk::Room>(),
-        Err(error) => return Ok(Some(find_in_list(rooms, room, claims).await.ok_or(error)?)),
-    };
-    let Some(info) = info else { return Ok(None) };
-
-    let find = RoomCall::Participant { identity: claims.identity().clone() };
-    let is_present = rooms.call_room(&claims.video.room, find).await?.is_done();
-    Ok(Some(Standing { started_ms: info.creation_time_ms, ..by_presence(claims, info.sid, is_present) }))
-}
-
-/// The oldest released hosts answer no call that reads a room, but list their rooms.
-async fn find_in_list(rooms: &dyn RoomBackend, room: &RoomName, claims: &Claims) -> Option<Standing> {
-    let found = rooms.cluster_rooms().await.rooms.into_iter().find(|it| it.name == *room)?;
-    let is_present = found.participants.iter().any(|it| it.identity == *claims.identity());
-    Some(by_presence(claims, found.sid, is_present))
-}
-
-fn by_presence(claims: &Claims, room_sid: String, is_present: bool) -> Standing {
-    Standing {
-        participation: if is_present { Participation::Present } else { Participation::Absent },
-        is_cohost: is_present && claims.video.cohost,
-        person: claims.person().into(),
-        breakout_room: main_room(&claims.video.room).map_or(0, |(_, number)| number),
-        room_sid,
-        ..Standing::default()
-    }
+    let standing = serde_json::from_slice(reply.body.as_ref()).ok().filter(|_| reply.status == 200);
+    Ok(Some(standing.ok_or_else(|| Unavailable::new("the room does not report on the participant"))?))
 }

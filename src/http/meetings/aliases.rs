@@ -28,7 +28,7 @@ pub(super) async fn write(state: &HttpState, aliases: &[Alias], claims: &mut Cla
     Ok(())
 }
 
-/// The aliases in a cookie. One of a released version has none.
+/// The aliases in a cookie.
 pub(super) fn read(claims: &Claims) -> Vec<Alias> {
     let bytes = claims.attributes.get(ATTRIBUTE).and_then(|text| URL_SAFE_NO_PAD.decode(text).ok()).unwrap_or_default();
     bytes.as_chunks::<8>().0.iter().copied().map(Alias).collect()

@@ -6,7 +6,7 @@ use super::link_check::{check_link, check_series};
 use super::login::{MeetingUser, user};
 use super::refusal::MeetingRefusal;
 use super::retention::Kept;
-use super::settings::{ask_room, checked_title, is_success, room_config};
+use super::settings::{ask_room, checked_title, room_config};
 use super::webinar;
 use crate::config::MeetingAccess;
 use crate::http::door::standing::running_meeting;
@@ -363,10 +363,6 @@ async fn has_attended(
     let Some(reply) = ask_room(state, room, AttendanceMethod::Recorded.into(), &json!({})).await? else {
         return Ok(false);
     };
-    // A released node does not know the request.
-    if !is_success(&reply) {
-        return is_present(state, room, identity).await;
-    }
     let attendance: serde_json::Value = serde_json::from_slice(reply.body.as_ref()).unwrap_or_default();
     let mut people = attendance["report"]["participants"].as_array().into_iter().flatten();
     Ok(identity.is_some_and(|identity| people.any(|person| person["identity"] == *identity)))

@@ -8,7 +8,7 @@ use super::past::deletion::{erase, purge};
 use super::past::sessions::Archive;
 use super::refusal::MeetingRefusal;
 use super::removal::{delete_stored, is_private_and_running};
-use super::settings::{self, Entry, SettingsRequest, check_encryptable, check_nodes, origin};
+use super::settings::{self, Entry, SettingsRequest, check_encryptable, origin};
 use super::user_audit::UserAudit;
 use super::watch_link::watch_path;
 use crate::http::access::{public_url, query};
@@ -108,7 +108,6 @@ pub(super) async fn create(
     let mut request: SettingsRequest = read_json(&headers, &request)?;
     let co_owners = changed_co_owners(&state, request.co_owners.take(), &BTreeSet::new())?;
     let change = Change { co_owners, ..request.change()? };
-    check_nodes(&state, &change)?;
     if change.key_check.is_some() {
         check_encryptable(&change)?;
     }

@@ -23,6 +23,7 @@ use starling_meeting::breakouts::{main_room, main_room_or_self};
 use starling_meeting::method::{EntryMethod, LiveMethod, Method, WebinarMethod};
 use starling_meeting::{Caller, Reply, WebinarPreview};
 use starling_node::{RoomAnswer, RoomCall};
+use starling_protocol::complexity::check_json;
 use starling_protocol::{ParticipantIdentity, RoomName};
 use std::sync::Arc;
 
@@ -53,7 +54,7 @@ async fn perform(
 ) -> Response {
     let performed = async {
         let method = Method::from(format!("{feature}/{method}"));
-        running::check_request(&state, &method, &body)?;
+        check_json(&body).map_err(|error| Refusal::Body(error.to_string()))?;
         let event = audit_event(&state, &caller, &method, &body).await?;
         if let Some(ban) = event.as_ref().filter(|event| event.action == AuditAction::Banned) {
             check_ban(&state, &ban.room, &ban.object).await?;

@@ -3,7 +3,7 @@
 use super::claim::change_or_claim;
 use super::login::{login_behind, owner};
 use super::refusal::MeetingRefusal;
-use super::settings::{enforceable, room_config};
+use super::settings::room_config;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use axum::http::HeaderMap;
@@ -33,7 +33,7 @@ struct HostRequest {
     identity: Option<ParticipantIdentity>,
 }
 
-/// The stored meeting that applies to a token. Tokens that released nodes have issued or refreshed lack `meeting_page`.
+/// The stored meeting that applies to a token.
 fn meeting_of(state: &HttpState, grants: &VideoGrants) -> Option<StoredMeeting> {
     if !grants.only_room {
         return None;
@@ -134,8 +134,7 @@ fn room_use(meeting: &StoredMeeting, claims: &Claims, breakout: usize) -> Option
     let is_person = matches!(claims.kind.as_str(), "" | "standard") && !grants.agent && !grants.recorder;
     let is_of_application = !grants.only_room || claims.from_jitsi;
 
-    // The tokens of released nodes name no account.
-    let is_owner = claims.issued_ms == 0 && grants.room_admin || meeting.is_held_by(&claims.account);
+    let is_owner = meeting.is_held_by(&claims.account);
     Some(if !is_person {
         RoomUse::Undecided
     } else if is_of_application {
@@ -145,15 +144,6 @@ fn room_use(meeting: &StoredMeeting, claims: &Claims, breakout: usize) -> Option
     } else {
         RoomUse::Undecided
     })
-}
-
-/// Refuses a body with too many values, and a host's request for a lock that would end if the room moved to an older node.
-pub(super) fn check_request(state: &HttpState, method: &Method, body: &[u8]) -> Result<(), Refusal> {
-    starling_protocol::complexity::check_json(body).map_err(|error| Refusal::Body(error.to_string()))?;
-    // The room refuses an invalid body.
-    let request =
-        (*method == LocksMethod::Set).then(|| serde_json::from_slice::<HostRequest>(body).unwrap_or_default());
-    request.map_or(Ok(()), |request| enforceable(state, &request.locks).map(drop))
 }
 
 /// Stores a request that the room has performed, if it changes a setting that meetings keep.

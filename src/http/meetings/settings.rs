@@ -13,7 +13,6 @@ use starling_node::{RoomAnswer, RoomCall, Unavailable};
 use starling_protocol::RoomName;
 use starling_runtime::clock;
 use starling_stored_meetings::{Change, Origin, Schedule, ScheduleFields, Settings, StoredMeeting, TITLE_CHARS_MAX};
-use std::collections::BTreeMap;
 
 /// How guests enter a stored meeting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -118,7 +117,6 @@ pub(super) async fn change(
         keeps_content: change.keeps_content.filter(|new| *new != before.keeps_content),
         ..change.clone()
     };
-    check_nodes(state, change)?;
     if change.key_check.is_some() && change.key_check != before.key_check {
         return Err(Refusal::Body("key_check cannot be changed: create a new meeting".into()).into());
     }
@@ -152,54 +150,13 @@ pub(super) fn check_encryptable(change: &Change) -> Result<(), Refusal> {
     }
 }
 
-/// Refuses settings that a node of the cluster would ignore.
-pub(super) fn check_nodes(state: &HttpState, change: &Change) -> Result<(), Refusal> {
-    enforceable(state, &change.locks)?;
-    if change.key_check.is_some()
-        && let Some(older) = state.services()?.view.borrow().living().find(|member| member.predates_votes())
-    {
-        return Err(Refusal::InUse(format!("node {} needs an upgrade for encrypted meetings", older.id.node_id)));
-    }
-
-    let needs = [(change.is_webinar, "prepared webinars"), (change.keeps_content, "keeping chat, notes and polls")];
-    needs.iter().filter(|(is_on, _)| *is_on == Some(true)).try_for_each(|(_, feature)| require_upgraded(state, feature))
-}
-
-/// Fails while the cluster has a released node, which lacks this feature.
-pub(super) fn require_upgraded(state: &HttpState, feature: &str) -> Result<(), Refusal> {
-    let view = state.services()?.view.borrow();
-    let older = view.living().find(|member| member.predates_integrations());
-    older.map_or(Ok(()), |it| Err(Refusal::InUse(format!("node {} needs an upgrade for {feature}", it.id.node_id))))
-}
-
-/// The changes of locks that every node understands. Refuses a lock that a node lacks.
-pub(super) fn enforceable(state: &HttpState, locks: &BTreeMap<Lock, bool>) -> Result<BTreeMap<Lock, bool>, Refusal> {
-    let view = state.services()?.view.borrow();
-    let mut known = BTreeMap::new();
-    for (&lock, &is_locked) in locks {
-        let older = view.living().find(|member| {
-            lock.hides_guests() && member.predates_integrations() || lock.is_part_of_chat() && member.predates_votes()
-        });
-        match older {
-            Some(older) if is_locked => {
-                let node = &older.id.node_id;
-                return Err(Refusal::InUse(format!("node {node} needs an upgrade for the lock {}", lock.name())));
-            }
-            Some(_) => {}
-            None => _ = known.insert(lock, is_locked),
-        }
-    }
-    Ok(known)
-}
-
 async fn apply_to_room(state: &HttpState, room: &RoomName, change: &Change) -> Result<(), Refusal> {
     let mut entry = serde_json::Map::new();
     entry.extend(change.has_waiting_room.map(|has_one| ("mode".to_owned(), json!(Entry::of(has_one)))));
     entry.extend(change.waits_for_host.map(|waits| ("wait_for_host".to_owned(), json!(waits))));
 
-    let locks = enforceable(state, &change.locks)?;
     let requests = [
-        (!change.locks.is_empty()).then(|| (LocksMethod::Set.into(), json!({ "locks": locks }))),
+        (!change.locks.is_empty()).then(|| (LocksMethod::Set.into(), json!({ "locks": change.locks }))),
         (!entry.is_empty()).then(|| (EntryMethod::Mode.into(), entry.into())),
         change.is_webinar.map(|is_on| (WebinarMethod::Mode.into(), json!({ "on": is_on }))),
         (change.keeps_content == Some(false)).then(|| (ContentMethod::Discard.into(), json!({}))),

@@ -66,7 +66,7 @@ fn progress<R>(_: R) -> DrainProgress {
         rooms: vec![RemainingRoom { room: "b".into(), participants: 0, why: Some("full".into()) }],
         entries: 3,
         data: Some(DataLeft { objects: 2, recordings: 1, lacks_target: true }),
-        is_scale_in: Some(false),
+        is_scale_in: false,
     }
 }
 

@@ -1,4 +1,4 @@
-//! Parts of a request that released nodes, or this one, would drop in decoding, so that the call would do something else than its caller
+//! Parts of a request that a node would drop in decoding, so that the call would do something else than its caller
 //! wants. Stream destinations become URLs; unknown enum values, and fields that select what is recorded, are refused.
 
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage, Value};

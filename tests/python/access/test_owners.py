@@ -8,10 +8,9 @@ from functools import cache
 import pytest
 import requests
 from admin.test_audit import entries
-from harness.cluster import Cluster, admin, cluster_of, command, get, operate, post, request, until
+from harness.cluster import admin, cluster_of, command, get, operate, post, request, until
 from harness.node import Node, token
 from harness.participant import joined
-from harness.released import releases_with
 from harness.signal_client import Session
 from integrations.bigbluebutton import ask_room
 from meetings.test_meetings import LINKS, join
@@ -272,29 +271,3 @@ def test_offboarding_outlives_an_absent_node_a_restart_and_an_older_backup(tmp_p
                 ada.send(node, "POST", "session", user="ada", password="correct horse").status_code,
             ) == (401, 401)
             assert join(node, made["path"])[1]["role"] == "guest"
-
-
-@pytest.mark.parametrize("release", releases_with("starling.xz", ("1fe9454",)))
-def test_released_node_blocks_co_owners_and_offboarding(release):
-    with Cluster(with_staff()) as cluster:
-        cluster.start("old", binary=release.binary())
-        new = cluster.start("new")
-        cluster.await_all()
-        ada = Colleague(new, "ada")
-        assert "node old needs an upgrade" in ada.send(new, "POST", "meetings", title="Board", co_owners=["bob"]).text
-        assert ada.ask(new, "POST", "meetings", title="Board", co_owners=[])["co_owners"] == []
-        assert "node old needs an upgrade" in command(new, "user", "offboard", "ada", "--to", "bob").stderr
-        assert admin(new, "settings")["differing"]["meetings.private"] == [["new"], ["old"]]
-
-
-@pytest.mark.parametrize("release", releases_with("starling.xz", ("1fe9454",)))
-def test_typed_meeting_of_a_released_node_keeps_its_past_meetings(release):
-    with Cluster(with_staff()) as cluster:
-        old = cluster.start("one", binary=release.binary())
-        ada = Colleague(old, "ada")
-        with Session(old, ada.token(old, "team", title="Team")) as session:
-            until("the room is recorded", lambda: admin(old, "meetings")["meetings"][0]["room_sids"])
-            past = close(old, "team", session)
-        old.stop()
-        new = cluster.start("one")
-        assert (Colleague(new, "ada").past(new), Colleague(new, "bob").role(new, "team")) == ([past], "link_required")

@@ -12,7 +12,6 @@ import pytest
 from clusters.test_cluster_join import with_clock
 from harness.cluster import Cluster, cluster_of, command, get, request
 from harness.node import BINARY, Node, admin_token
-from harness.released import releases_with
 from harness.signal_client import open_feed
 from storage.test_tables import start_as_last
 from websockets.exceptions import ConnectionClosed
@@ -203,23 +202,3 @@ def test_a_new_password_or_a_removal_ends_the_users_logins(tmp_path):
     with Node(("--config", str(file))) as node:
         assert [MEET.user(node, login) for login in logins[MEET]] == [None, None, "cem"]
         assert MEET.status(node, "ada", "another horse") == 204
-
-
-@pytest.mark.parametrize("release", releases_with("starling.xz", among=("1fe9454",)))
-def test_released_nodes_accept_new_cookies_and_their_passwords_are_asked_again(release):
-    with Cluster(with_users()) as cluster:
-        old = cluster.start("old", binary=release.binary())
-        new = cluster.start("new")
-        cluster.await_all()
-        for page in PAGES:
-            assert page.user(new, page.log_in(old)) is None
-            login = page.log_in(new)
-            assert page.user(old, login) == "ada"
-            page.log_out(new, login)
-            assert page.user(new, login) is None
-
-        by_token = ADMIN.log_in(old, token=admin_token())
-        assert ADMIN.user(new, by_token) == "test"
-        ADMIN.log_out(new, by_token)
-        assert ADMIN.user(new, by_token) is None
-        assert get(old, "/admin/api/v1/rooms", admin_token("monitor"))[0] == 403

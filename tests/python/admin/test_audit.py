@@ -144,8 +144,8 @@ def test_a_backup_and_a_bucket_have_the_trail(store, tmp_path):  # noqa: F811
         assert [entry[4] for entry in trail(node)] == ["cordon", "restore", "restore"]
 
 
-@pytest.mark.parametrize("release", releases_with("starling.xz", among=("d07deba", "1fe9454")))
-def test_released_nodes_are_not_disturbed(release):
+@pytest.mark.parametrize("release", releases_with("starling.xz"))
+def test_a_released_node_shares_the_trail(release):
     with Cluster() as cluster:
         old = cluster.start("old", binary=release.binary())
         one = cluster.start("one")
@@ -153,7 +153,7 @@ def test_released_nodes_are_not_disturbed(release):
         logged = len(old.log.read_text())
         operate(one, "nodes/one/cordon")
         assert trail(one) == [CORDON]
-        assert trail(cluster.start("two")) == [CORDON]
+        assert trail(old) == [CORDON]
         assert "WARN" not in old.log.read_text()[logged:]
 
 

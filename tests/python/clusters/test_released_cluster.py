@@ -180,7 +180,7 @@ async def test_a_meeting_continues_during_a_rolling_upgrade(mixed, say):
 
 
 @pytest.mark.gate
-@pytest.mark.parametrize("release", releases_with("starling.xz", ("d07deba",)))
+@pytest.mark.parametrize("release", releases_with("starling.xz"))
 async def test_each_version_reads_the_connections_of_the_other(mixed):
     room = await asyncio.to_thread(mixed.empty_room, OLD[0])
     async with meeting(mixed, room, {"ada": NEW, "bob": OLD[1]}) as participants:

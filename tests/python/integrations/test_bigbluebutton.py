@@ -10,9 +10,8 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 from harness.cluster import Cluster, cluster_of, command, get, operate, post, request, rooms, until
-from harness.node import BINARY, admin_token, server_token
+from harness.node import BINARY, server_token
 from harness.participant import joined
-from harness.released import releases_with
 from harness.signal_client import Session
 from recording.test_recording_faults import fill_up, small_disk
 from recording.test_uploads import ProductionNode
@@ -184,41 +183,6 @@ def test_people_in_breakout_rooms_count_and_keep_their_locks():
             pupil.receive("leave")
         with pytest.raises(InvalidStatus, match="404"):
             Session(app.node, moved)
-
-
-@pytest.mark.gate
-@pytest.mark.parametrize("release", releases_with("starling.xz", ("d07deba",)))
-def test_restrictions_are_refused_while_a_released_node_would_ignore_them(release):
-    with Cluster() as cluster, Application(cluster) as app:
-        new, old = cluster.start("new", *FLAGS, "--set", "meetings.access=link"), cluster.start("old", binary=release.binary())
-        cluster.await_all()
-        link = ("/meet/links", admin_token("operator"), {"room": "maths", "locks": ["people"]})
-        assert "old" in get(new, signed("create", MEETING))[1] and "node old needs an upgrade" in post(new, *link)[1]
-        old.stop()
-        cluster.await_all()
-        until("meetings open", lambda: "SUCCESS" in get(app.node, signed("create", MEETING))[1])
-        assert post(new, *link)[0] == 200
-
-
-@pytest.mark.parametrize("release", releases_with("starling.xz", ("1fe9454",)))
-def test_whole_chat_is_locked_while_a_released_node_lacks_the_lock_for_the_public_one(release):
-    def locks_of_pupil(meeting: str) -> set[str]:
-        app.call("create", meetingID=meeting, lockSettingsDisablePublicChat="true")
-        with Session(new, app.join(meetingID=meeting, fullName="Bob", role="VIEWER")) as pupil:
-            return set(pupil.join.participant.attributes["starling.locks"].split(","))
-
-    with Cluster(FLAGS) as cluster, Application(cluster) as app:
-        new, old = cluster.start("new", "--set", "meetings.access=link"), cluster.start("old", binary=release.binary())
-        cluster.await_all()
-        link = ("/meet/links", admin_token("operator"), {"room": "maths", "locks": ["polls"]})
-        assert "node old needs an upgrade for the lock polls" in post(new, *link)[1]
-        assert post(new, *link[:2], {"room": "maths", "locks": ["people"]})[0] == 200
-        assert all("chat" in locks_of_pupil(meeting) for meeting in "ab")
-
-        old.stop()
-        cluster.await_all()
-        assert locks_of_pupil("c") == {"public_chat", "files", "polls", "screen", "whiteboard"}
-        assert post(new, *link)[0] == 200
 
 
 def test_lessons_go_on_with_a_full_disk_and_accepted_hooks_are_kept(tmp_path):

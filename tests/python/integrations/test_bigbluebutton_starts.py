@@ -156,7 +156,7 @@ def test_meeting_runs_while_the_moderator_stays_in_the_lobby(cluster):
             assert (running(cluster, stays), running(cluster, closes)) == ({"true"}, {expected})
 
 
-@pytest.mark.parametrize("release", releases_with("starling.xz", ("1fe9454",)))
+@pytest.mark.parametrize("release", releases_with("starling.xz"))
 def test_slides_arrive_in_a_cluster_with_a_released_node(release):
     with Cluster(ARGS) as cluster, Presentation(cluster, size=10) as moodle:
         cluster.start("new")

@@ -12,10 +12,9 @@ from urllib.parse import urlsplit
 
 import numpy as np
 import pytest
-from harness.cluster import Cluster, admin, cluster_of, command, get, request, until
+from harness.cluster import admin, cluster_of, command, get, request, until
 from harness.node import admin_token
 from harness.participant import joined
-from harness.released import releases_with
 from telephony.phones import tone_seconds
 
 from integrations.bigbluebutton import FLAGS, Application, fields, signed
@@ -315,18 +314,3 @@ async def test_chat_of_a_lesson_that_nobody_records_is_not_kept():
 def holders(cluster, text: bytes) -> list[Path]:
     """The kept chats on the nodes' disks that have this text."""
     return [path for path in Path(cluster.directory.name).glob("**/content/*.json") if text in path.read_bytes()]
-
-
-@pytest.mark.parametrize("release", releases_with("starling.xz", ("1fe9454",)))
-def test_import_and_protection_wait_for_the_upgrade_of_a_released_node(release, tmp_path):
-    record = {"recordID": record_id_of("maths")}
-    write_video(tmp_path, record["recordID"], "maths")
-    with Cluster(FLAGS) as cluster:
-        new = cluster.start("new")
-        assert run_import(new, tmp_path).returncode == 0
-        old = cluster.start("old", binary=release.binary())
-        cluster.await_all()
-        assert "node old needs an upgrade" in run_import(new, tmp_path).stderr
-        assert "node old needs an upgrade" in get(new, signed("updateRecordings", {**record, "protect": "true"}))[1]
-        until("the released node has the row", lambda: "Old lesson" in get(old, signed("getRecordings", {"meetingID": "maths"}))[1])
-        assert record["recordID"] in get(new, signed("getRecordings", record))[1]

@@ -7,13 +7,9 @@ import requests
 from harness.cluster import cluster_of, operate, until
 from harness.node import BINARY, KEY, SECRET, token
 from harness.participant import Participant
-from harness.released import BINARIES, Release
 from livekit import api
 
 from livekit_api.api_polling import delete_during_kills, poll_during_faults
-
-# The last release that reported a room which it could not reach as missing.
-FAULTY_RELEASE = BINARIES / "9894c0e"
 
 
 @pytest.mark.gate("short")
@@ -33,13 +29,6 @@ async def test_deleted_room_stays_deleted_when_its_host_dies(say):
     counts = await delete_during_kills(BINARY, kills=12)
     say(str(counts))
     assert not counts.false, "\n".join(counts.false)
-
-
-@pytest.mark.skipif(not (FAULTY_RELEASE / "starling.xz").exists(), reason=f"no starling.xz of {FAULTY_RELEASE.name} in {BINARIES}")
-async def test_polling_finds_the_false_answers_of_a_faulty_release(say):
-    counts = await poll_during_faults(Release(FAULTY_RELEASE).binary(), moves=5, kills=1, freezes=1)
-    say(f"{FAULTY_RELEASE.name}, 5 moves, 1 kill, 1 freeze: {counts}")
-    assert counts.false
 
 
 @pytest.mark.gate

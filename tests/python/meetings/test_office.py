@@ -11,7 +11,6 @@ from pathlib import Path
 import pytest
 from harness.cluster import Cluster, cluster_of, metric, post, until
 from harness.node import token
-from harness.released import releases_with
 from harness.signal_client import Session
 from integrations.bigbluebutton import FLAGS, Application, ask_room
 from storage.test_storage import ask
@@ -154,13 +153,3 @@ def test_one_node_converts_the_slides_of_all_lessons(tmp_path, pptx):
         assert found["damaged.pptx"]["problem"].endswith("export it as PDF")
         assert convert(plain, host, "own.pptx", pptx) == TITLES
         assert metric(office, "starling_documents_total", result="converted") == 4
-
-
-@pytest.mark.parametrize("release", releases_with("starling.xz", ("1fe9454",)))
-def test_a_released_node_counts_as_one_without_libreoffice(release, room_name, tmp_path):
-    with Cluster() as cluster:
-        node = cluster.start("new", **with_path(tmp_path))
-        cluster.start("old", binary=release.binary())
-        cluster.await_all()
-        ada = token(room_name, "ada")
-        assert convert(node, ada, "a.odp", presentation("A"))[0] == 501

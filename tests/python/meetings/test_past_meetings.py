@@ -9,7 +9,6 @@ import requests
 from harness.cluster import Cluster, cluster_of, get, operate, post, rooms, until
 from harness.node import token
 from harness.participant import joined
-from harness.released import releases_with
 from harness.signal_client import Session
 from recording.test_recording_faults import fill_up, small_disk
 from storage.test_objects import run, stored
@@ -207,17 +206,3 @@ async def test_erasing_a_person_removes_their_messages_and_deleting_a_meeting_it
         assert statuses() == [404, 401]
         assert by_token(host) == (403, 403), "the role has ended with its meeting"
         assert ask(node, f"/recordings/{ids[1]}", token("", "ops", {"roomRecord": True}))[0] == 200, "without erase, operators keep it"
-
-
-@pytest.mark.parametrize("release", releases_with("starling.xz", ("d07deba",)))
-def test_released_node_accepts_the_link_of_a_series_and_blocks_what_it_would_ignore(release):
-    with Cluster(with_login()) as cluster:
-        old, new = cluster.start("old", binary=release.binary()), cluster.start("new")
-        cluster.await_all()
-        series = Series(new, keep_content=False, schedule={"start": "2090-01-02T10:00", "time_zone": "UTC", "minutes": 30})
-        assert join(old, series.path)[1]["title"] == "Sync"
-        series.ada.ask(old, "PATCH", f"meetings/{series.room}", title="Renamed")
-        (listed,) = series.ada.ask(new, "GET", "meetings")["meetings"]
-        assert (listed["title"], listed["schedule"]["minutes"]) == ("Renamed", 30)
-        for setting in ("webinar", "keep_content"):
-            assert "node old needs an upgrade" in series.ada.send(new, "PATCH", f"meetings/{series.room}", **{setting: True}).text

@@ -336,15 +336,15 @@ def test_erasures_reach_the_data_of_a_release(release, tmp_path):
         assert "bytes of erased data" not in node.log.read_text()
 
 
-@pytest.mark.parametrize("release", releases_with("starling.xz", ("1fe9454",)))
-def test_a_released_node_is_named_and_purges_after_its_upgrade(release):
+@pytest.mark.parametrize("eraser", ["old", "new"])
+@pytest.mark.parametrize("release", releases_with("starling.xz"))
+def test_a_released_node_takes_part_in_an_erasure(release, eraser):
     with Cluster(FLAGS) as cluster:
-        old = cluster.start("old", binary=release.binary())
+        cluster.start("old", binary=release.binary())
         new = cluster.start("new")
         cluster.await_all()
         assert command(new, "meeting", "link", "board", "--title", "The Walrus Board").returncode == 0
         await_stored(cluster, "old", b"Walrus")
-        assert "copies on node old: it removes them after its upgrade" in run(new, "erase", "meeting", "board")["remaining"]
-        assert old.stop() == 0
-        cluster.start("old")
-        until("no disk has the title", lambda: not search(files_in(Path(cluster.directory.name)), {"Walrus"}), LONG_S)
+        remaining = run(cluster.nodes[eraser], "erase", "meeting", "board")["remaining"]
+        assert not any("copies on node" in line for line in remaining), remaining
+        assert search(files_in(Path(cluster.directory.name)), {"Walrus"}) == {}

@@ -138,7 +138,7 @@ def test_webhooks_from_the_bucket_precede_those_of_a_new_room(store):  # noqa: F
 
 
 @pytest.mark.parametrize("lost", ["released", "today"])
-@pytest.mark.parametrize("release", releases_with("starling.xz", among=("d07deba",)))
+@pytest.mark.parametrize("release", releases_with("starling.xz"))
 def test_webhooks_pass_between_a_released_node_and_one_of_today(release, lost):
     with receiver() as webhooks, cluster_of(args=webhooks.flags) as cluster:
         webhooks.is_down = True
@@ -313,7 +313,7 @@ def test_the_tables_of_a_release_are_imported(release, tmp_path):
 
 
 @pytest.mark.parametrize("writer", ["old", "new"])
-@pytest.mark.parametrize("release", releases_with("starling.xz", among=("d07deba",)))
+@pytest.mark.parametrize("release", releases_with("starling.xz"))
 def test_a_released_node_and_a_current_one_exchange_their_tables(release, writer):
     options, reader = {"old": {"binary": release.binary()}, "new": {}}, {"old": "new", "new": "old"}[writer]
     with Cluster(LINKS) as cluster:
@@ -325,18 +325,3 @@ def test_a_released_node_and_a_current_one_exchange_their_tables(release, writer
         assert_whole(second, links)
         assert command(first, "meeting", "withdraw", "board").returncode == 0
         assert join(second, links[0])[0] == 410
-
-
-@pytest.mark.parametrize("release", releases_with("starling.xz", among=("d07deba",)))
-def test_a_single_node_keeps_its_tables_in_a_rollback_beside_a_second_one(release):
-    with Cluster(LINKS) as cluster:
-        links = fill(cluster.start("single"))
-        second = cluster.start("second")
-        assert_whole(second, links)
-        cluster.nodes["single"].stop()
-        old = cluster.start("single", binary=release.binary())
-        until("the withdrawal arrives", lambda: status_of(old, links[1]) == 410)
-        assert_whole(old, links)
-        second.stop()
-        old.stop()
-        assert_whole(start_as_last(cluster, "single", binary=release.binary()), links)

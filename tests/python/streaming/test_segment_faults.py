@@ -141,7 +141,7 @@ async def test_change_to_a_node_that_answers_too_late_is_counted(room_name, tmp_
 
 
 @pytest.mark.parametrize("released", ["host", "old", "new"])
-@pytest.mark.parametrize("release", releases_with("starling.xz", among=("1fe9454",)))
+@pytest.mark.parametrize("release", releases_with("starling.xz"))
 async def test_stream_with_images_leaves_a_draining_node_beside_a_released_one(release, released, room_name):
     with s3_server() as store, cluster_of(args=(*ROOMY, "--set", "cluster.drain_notice=0s")) as cluster:
 

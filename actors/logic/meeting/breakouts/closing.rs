@@ -19,7 +19,7 @@ impl Meeting {
         Ok(())
     }
 
-    /// The countdown is a timer, which released hosts continue. It never extends the time, so a repeated request changes nothing.
+    /// The countdown is a timer. It never extends the time, so a repeated request changes nothing.
     pub(super) fn close_breakouts_in(&mut self, seconds: u32, now_ms: i64) -> Result<(), MeetingError> {
         check("countdown in seconds", usize::try_from(seconds).unwrap_or(usize::MAX), COUNTDOWN_SECONDS_MAX)?;
         if seconds == 0 {

@@ -68,7 +68,7 @@ pub enum BalanceWait {
     #[error("the rooms that would help have a WHIP or WHEP stream, which cannot follow them")]
     Pinned,
     /// A loaded node has not listed its rooms.
-    #[error("{} does not list its rooms; it may be busy, or run an earlier version", .0.node_id)]
+    #[error("{} does not list its rooms; it may be busy", .0.node_id)]
     Silent(MemberId),
     /// The least loaded node may have less capacity than it declares.
     #[error("{} was overloaded in the last {} minutes", .0.node_id, OVERLOAD_MEMORY.as_secs() / 60)]

@@ -65,12 +65,17 @@ impl CallLog {
         self.forgotten_ms < at_ms
     }
 
-    /// Continues the log at a new host, whose clock may differ. A log that has passed through a node of an earlier version is
-    /// not complete.
-    pub(crate) fn restored(mut self, is_complete: bool, now_ms: i64) -> Self {
+    /// Continues the log at a new host, whose clock may differ.
+    pub(crate) fn restored(mut self, now_ms: i64) -> Self {
         self.calls.iter_mut().for_each(|call| call.at_ms = now_ms);
-        self.forgotten_ms = if is_complete { self.forgotten_ms.min(now_ms) } else { now_ms };
+        self.forgotten_ms = self.forgotten_ms.min(now_ms);
         self
+    }
+
+    /// Notes that calls up to this time may be missing.
+    pub(crate) fn forget_until(&mut self, now_ms: i64) {
+        self.calls.iter_mut().for_each(|call| call.at_ms = now_ms);
+        self.forgotten_ms = now_ms;
     }
 
     /// Adds the calls that another host of the room has applied. The requests of those that await a client come with its messages.
@@ -116,7 +121,7 @@ mod tests {
     fn calls_survive_a_host_whose_clock_is_fast() {
         let mut log = CallLog::default();
         log.push(call(0, 10, 1));
-        let mut log = log.restored(true, 10 * CALL_KEPT_MS);
+        let mut log = log.restored(10 * CALL_KEPT_MS);
         log.push(call(1, 10 * CALL_KEPT_MS, 1));
         assert!(log.find("0").is_some());
     }

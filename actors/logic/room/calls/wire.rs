@@ -32,7 +32,7 @@ pub enum RoomCall {
     /// [`CHANNELS`](crate::CHANNELS).
     SendData { packet: Blob, channel: u8 },
     /// Starts a recording of the room: `lk::EgressInfo` with the request. With `reuse`, a running recording of the same
-    /// request is the answer instead; nodes of earlier versions skip that field.
+    /// request is the answer instead.
     Record {
         info: Blob,
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -94,7 +94,7 @@ pub enum RoomCall {
 /// Answer to a [`RoomCall`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum RoomAnswer {
-    /// The room does not exist. A released node also answers this for a missing participant or track; see [`RoomCall::not_found`].
+    /// The room does not exist.
     Nothing,
     /// The call succeeded.
     Done,

@@ -91,7 +91,7 @@ pub struct RoomRecord {
     pub dismissed_agents: BTreeSet<String>,
     /// Identities that are being moved or forwarded here, and whether each takes one of the room's places.
     pub reservations: BTreeMap<ParticipantIdentity, bool>,
-    /// Whether the document's `calls` are complete. Nodes of earlier versions drop both fields.
+    /// Always true: without it, 0.3.0 takes the document's `calls` for incomplete.
     pub logs_calls: bool,
     /// Values of participants who have left with a token that lacks them, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -156,7 +156,7 @@ pub struct SessionRecord {
     pub signal_node: Option<NodeId>,
     /// Data tracks and data blobs.
     pub data: DataRecord,
-    /// Nodes of earlier versions drop the field, and list everybody.
+    /// The participants that it is told about.
     #[serde(skip_serializing_if = "Listing::is_viewer")]
     pub listing: Listing,
     /// In a large room: the keys of its tracks by sid, which stay the same at every host.
@@ -322,7 +322,7 @@ pub enum Change {
     #[serde(rename = "Said")]
     ReliableMessage(Box<ReliableMessage>),
     /// A message was accepted that is never replayed: only its sequence and nonce are recorded. For a change of the server API,
-    /// `sid` is empty and `call` is logged; nodes of earlier versions skip it, whereas they would refuse another variant.
+    /// `sid` is empty and `call` is logged.
     #[serde(rename = "Heard")]
     SequenceUsed {
         sid: String,
@@ -334,7 +334,7 @@ pub enum Change {
     /// Entries for the room's report, which replace earlier ones of the same identities.
     #[serde(rename = "Attended")]
     Attendances(Vec<Attendance>),
-    /// Changed records of the meeting page; `None` for removed ones. Nodes of earlier versions request the whole document instead.
+    /// Changed records of the meeting page; `None` for removed ones.
     Meeting(BTreeMap<String, Option<Record>>),
     /// The whole document, where too much changed at once.
     #[serde(rename = "Whole")]

@@ -32,7 +32,7 @@ pub struct ReliableMessageBody {
     pub sids: Vec<String>,
     /// The encoded `lk::DataPacket` as it is sent to recipients.
     pub payload: Blob,
-    /// Lossy messages have none, and nodes of earlier versions drop it.
+    /// Lossy messages have none.
     pub position: Option<Position>,
 }
 
@@ -50,7 +50,7 @@ impl Deref for ReliableMessage {
     }
 }
 
-/// A message with a position has field names, because nodes of earlier versions refuse a longer array.
+/// A lossy message is an array without field names, which is shorter.
 impl Serialize for ReliableMessage {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let ReliableMessageBody { at_ms, sender, sequence, nonce, identities, sids, payload, position: None } = &**self

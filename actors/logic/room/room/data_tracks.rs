@@ -307,9 +307,8 @@ impl RoomState {
 }
 
 fn wants(member: &Member, publisher: &Member, track_sid: &str) -> bool {
-    let DataRecord { auto_subscribe, choices, subscriptions, .. } = &member.data;
-    // Records of older nodes have subscriptions without choices.
-    let by_default = subscriptions.contains(track_sid) || (*auto_subscribe && publisher.info.sid != member.info.sid);
+    let DataRecord { auto_subscribe, choices, .. } = &member.data;
+    let by_default = *auto_subscribe && publisher.info.sid != member.info.sid;
     member.permission.can_subscribe && choices.get(track_sid).copied().unwrap_or(by_default)
 }
 

@@ -24,7 +24,7 @@ impl RoomState {
     pub(crate) fn merge_from(&mut self, source: MergeSource, mut document: Document, now: Instant) {
         if source != MergeSource::LosingHost {
             // Sessions that it lacks have joined after its messages.
-            let end = self.log.adopt(&mut document);
+            let end = document.complete_cursors();
             let later = self.members.sids().into_iter().filter(|sid| !document.sessions.contains_key(sid));
             later.for_each(|sid| self.skip_messages(&sid, &end));
         }
@@ -44,7 +44,7 @@ impl RoomState {
     /// Merges the document of the losing host: its sessions as disconnected, its messages, its removals, and the stricter
     /// permissions. Other sessions that are connected here stay as they are. Repeating the merge changes nothing.
     pub(super) fn merge(&mut self, mut document: Document, now: Instant) {
-        let end = self.log.adopt(&mut document);
+        let end = document.complete_cursors();
         let Document { room, sessions, reliable_messages, attendances, meeting, calls, .. } = document;
         self.room.is_configured |= room.is_settled;
         self.open_for(room.realm);

@@ -39,11 +39,11 @@ impl RoomState {
     /// Turns a new room into the one that another node hosted. All participants are disconnected.
     #[must_use]
     pub fn restore(mut self, mut document: Document) -> Self {
-        self.log.adopt(&mut document);
+        document.complete_cursors();
         let now = self.calendar.at;
         let now_ms = self.calendar.unix_ms;
         let Document { room, mut sessions, reliable_messages, attendances, meeting, calls, version: _ } = document;
-        self.log.restore(reliable_messages, calls.restored(room.logs_calls, now_ms), now_ms);
+        self.log.restore(reliable_messages, calls.restored(now_ms), now_ms);
 
         if let Some(room) = RoomData::restore(&self.room.name, room, now) {
             *self.room = room;

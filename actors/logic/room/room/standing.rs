@@ -42,7 +42,7 @@ impl RoomState {
         let TokenHolder { identity, person, issued_ms } =
             serde_json::from_slice(body).map_err(|error| MeetingError::Body(error.to_string()))?;
 
-        // A released host leaves the account out of the tokens that it refreshes.
+        // A request about a target names only its identity.
         let account = if person.is_empty() || person == identity { self.account_of(&identity) } else { person };
         let token = TokenFacts { account, issued_ms: Some(issued_ms), ..TokenFacts::default() };
         Ok(Caller { identity, token, ..Caller::default() })

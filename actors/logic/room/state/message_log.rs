@@ -5,11 +5,10 @@ use crate::calls::call_log::{CallLog, LoggedCall};
 use crate::calls::wire::RoomAnswer;
 use crate::continuity::document::{Change, Document, RELIABLE_CACHE_BYTES, RELIABLE_TAIL_AGE, retain};
 use crate::continuity::position::{Cursor, Position};
-use crate::continuity::reliable_message::{ReliableMessage, ReliableMessageBody};
+use crate::continuity::reliable_message::ReliableMessage;
 use starling_actor_types::blob::Blob;
 use starling_actor_types::calendar::millis;
 use starling_actor_types::encoding::encode;
-use starling_protocol::livekit as lk;
 use std::collections::{BTreeMap, VecDeque};
 
 /// Changes between two replications. Beyond the limit, the whole document is replicated.
@@ -22,8 +21,6 @@ pub(crate) struct MessageLog {
     bytes: usize,
     /// The last position that this host has given out.
     last: Position,
-    /// Counts the documents of other hosts, each of which is an origin for its messages without a position.
-    adopted: u64,
     /// The end of the document from which the room started at this host.
     restored: Cursor,
     /// Unix time in milliseconds of the newest message that has been dropped from the list.
@@ -58,33 +55,6 @@ impl MessageLog {
         &self.restored
     }
 
-    /// Prepares another host's document, so that each message has a position and each session says what it was sent. Returns the end
-    /// of its messages.
-    pub(crate) fn adopt(&mut self, document: &mut Document) -> Cursor {
-        // Nodes of earlier versions keep only times.
-        self.adopted += 1;
-        let origin = self.last.origin.wrapping_add(self.adopted);
-        let mut numbered = Vec::new();
-        for message in document.reliable_messages.iter_mut().filter(|message| message.position.is_none()) {
-            let position = Position { origin, number: numbered.len() as u64 + 1 };
-            numbered.push((message.at_ms, position));
-            *message = ReliableMessageBody { position: Some(position), ..(**message).clone() }.into();
-        }
-
-        let end = end_of(&document.reliable_messages);
-        for session in document.sessions.values_mut().filter(|session| session.remote.is_none()) {
-            session.held.get_or_insert_with(|| end.clone());
-            if !numbered.is_empty()
-                && let Ok(info) = session.info.read::<lk::ParticipantInfo>()
-                && let Some((_, last)) = numbered.iter().take_while(|(at_ms, _)| *at_ms < info.joined_at_ms).last()
-            {
-                session.admitted.pass(*last);
-            }
-        }
-
-        end
-    }
-
     /// Restores the log of a room document. Times ahead of this node's clock are moved back to now.
     pub(crate) fn restore(&mut self, mut messages: VecDeque<ReliableMessage>, calls: CallLog, now_ms: i64) {
         let ahead = messages.back().map_or(0, |newest| newest.at_ms.saturating_sub(now_ms)).max(0);
@@ -97,10 +67,8 @@ impl MessageLog {
         let bytes = messages.iter().map(|message| message.payload.len()).sum();
         let dropped_ms = messages.back().map_or(0, |newest| newest.at_ms - millis(RELIABLE_TAIL_AGE) - 1);
         let last = self.last;
-        let adopted = self.adopted;
         let restored = end_of(&messages);
-        *self =
-            Self { messages, bytes, last, adopted, restored, dropped_ms, calls, is_rewritten: true, ..Self::default() };
+        *self = Self { messages, bytes, last, restored, dropped_ms, calls, is_rewritten: true, ..Self::default() };
     }
 
     pub(crate) fn messages(&self) -> &VecDeque<ReliableMessage> {
@@ -171,19 +139,13 @@ impl MessageLog {
 
     /// Notes that calls up to this time may be missing.
     pub(crate) fn forget_calls(&mut self, now_ms: i64) {
-        self.calls = std::mem::take(&mut self.calls).restored(false, now_ms);
+        self.calls.forget_until(now_ms);
         self.is_rewritten = true;
     }
 
     /// Drops all messages.
     pub(crate) fn clear_messages(&mut self) {
-        *self = Self {
-            calls: std::mem::take(&mut self.calls),
-            last: self.last,
-            adopted: self.adopted,
-            is_rewritten: true,
-            ..Self::default()
-        };
+        *self = Self { calls: std::mem::take(&mut self.calls), last: self.last, is_rewritten: true, ..Self::default() };
     }
 
     /// Adds messages and calls of another host of this room.
@@ -239,9 +201,21 @@ fn order(messages: &mut [ReliableMessage]) {
     }
 }
 
+impl Document {
+    /// Prepares another host's document, so that each session says what it was sent. Returns the end of its messages.
+    pub(crate) fn complete_cursors(&mut self) -> Cursor {
+        let end = end_of(&self.reliable_messages);
+        for session in self.sessions.values_mut().filter(|session| session.remote.is_none()) {
+            session.held.get_or_insert_with(|| end.clone());
+        }
+        end
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::continuity::reliable_message::ReliableMessageBody;
 
     #[test]
     fn later_copy_of_a_dropped_message_is_recognised() {

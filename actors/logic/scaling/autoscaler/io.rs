@@ -47,8 +47,6 @@ pub enum DrainState {
     Serving,
     /// An operator drains the node, or it is stopping.
     Foreign,
-    /// The node's version cannot tell whether its data is safe.
-    Unsupported,
     /// Rooms or data are moving to other nodes.
     Moving,
     /// Rooms or data cannot leave, for this reason.

@@ -220,9 +220,6 @@ impl Removals {
                 self.pause(node, options, now);
                 None
             }
-            (_, DrainState::Unsupported) => {
-                Some(self.give_up(node, "its version cannot tell whether its data is safe", options, output, now))
-            }
             (_, DrainState::Late(why)) => Some(self.give_up(node, &why, options, output, now)),
             (_, DrainState::Moving) => Some(Step::Draining),
             (Step::Confirming, DrainState::Drained) => {

@@ -143,7 +143,7 @@ fn drain_stops_a_further_fall_and_its_load_still_counts() {
     cluster.member("n6").state = MemberState::Draining;
     let advice = cluster.run(100);
     assert_eq!((advice.wanted, advice.running, advice.hold.unwrap().kind), (5, 5, HoldKind::Drain));
-    cluster.load("n6").egress_mbps = 300;
+    cluster.load("n6").egress_kbps = 300_000;
     assert_eq!(cluster.run(2).wanted, 6);
 }
 
@@ -242,7 +242,7 @@ fn rising_load_is_extended_by_the_boot_time_but_a_returning_nodes_load_is_not() 
     assert_eq!(cluster.run(31).needed, 3);
     cluster.join("n4", &ALL);
     cluster.load("n4").participants = 10;
-    cluster.load("n4").egress_mbps = 60;
+    cluster.load("n4").egress_kbps = 60_000;
     assert_eq!((cluster.run(2).needed, cluster.run(2).needed), (4, 4));
 }
 

@@ -154,11 +154,10 @@ fn hanging_remove_stops_removals_but_not_growth() {
 
 #[test]
 fn node_whose_drain_cannot_end_is_not_removed() {
-    for ends in [DrainState::Late("2 recordings are left".into()), DrainState::Unsupported] {
-        let mut scaled = Scaled { drain_ends: ends, ..Scaled::new(5, OPTIONS) };
-        assert_eq!(scaled.run(20), ["drain n5", "undrain n5"]);
-        assert!(scaled.problems[0].starts_with("n5 is not removed, and serves again: "), "{:?}", scaled.problems);
-    }
+    let ends = DrainState::Late("2 recordings are left".into());
+    let mut scaled = Scaled { drain_ends: ends, ..Scaled::new(5, OPTIONS) };
+    assert_eq!(scaled.run(20), ["drain n5", "undrain n5"]);
+    assert!(scaled.problems[0].starts_with("n5 is not removed, and serves again: "), "{:?}", scaled.problems);
 }
 
 #[test]

@@ -61,7 +61,7 @@ export interface Room {
   participants: number;
   tracks: number;
   subscriptions: number;
-  /** Number of active recordings; missing from nodes of earlier versions. */
+  /** Number of active recordings. */
   recordings?: number;
   /** Root and subrooms of a large room, whose numbers are their sums. */
   parts?: Room[];

@@ -76,7 +76,6 @@ function periods(events: Occurrence[], node: string): { outages: Outage[]; harml
   return { outages, harmless };
 }
 
-/** Nodes of earlier versions do not record the load. */
 function noteLoad(outage: Outage, { rooms, participants }: Occurrence): void {
   if (typeof rooms === 'number' && typeof participants === 'number') outage.load = { rooms, participants };
 }

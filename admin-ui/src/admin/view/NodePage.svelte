@@ -67,7 +67,7 @@
       try {
         minutes = (await connection.get('/nodes/{node}/load', { node: name })).minutes;
       } catch {
-        // A node of an earlier version keeps no minutes: the charts begin when the page is opened.
+        // Until the next try, the charts begin when the page was opened.
       }
     };
     void load();

@@ -10,7 +10,7 @@ import { t } from '../text';
 import type { SharedState } from '../shared-state';
 import type { Notices } from './notices.svelte';
 
-/** Events have only a part of the state, and older hosts lack some of its fields. */
+/** Events have only a part of the state. */
 type Plan = Pick<BreakoutState, 'open' | 'rooms'> & Partial<BreakoutState>;
 /** The requests whose reply is the state. */
 type PlanMethod = Exclude<MethodOf<'breakouts'>, 'breakouts/work'>;

@@ -24,8 +24,7 @@ export class Rules {
     const warn = (error: unknown): void => console.warn('the rules of the room were not received', error);
     channel.request('locks/state', {}).then(state => (this.locks = state), warn);
     if (session.host()) channel.request('entry/state', {}).then(state => this.setEntry(state), warn);
-    // Older hosts lack the request.
-    channel.request('hosts/state', {}).then(state => this.setStranded(state.stranded ?? 0), warn);
+    channel.request('hosts/state', {}).then(state => this.setStranded(state.stranded), warn);
   }
 
   changeEntry(change: { mode: EntryMode } | { wait_for_host: boolean }): Promise<boolean> {

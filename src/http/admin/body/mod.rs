@@ -92,12 +92,12 @@ pub(super) struct DrainBody {
     entries: usize,
     /// RTMP, WHIP and WHEP sessions that would end with this node.
     streams_left: usize,
-    /// Chat files, reports and recordings that may exist only on this node; `null` until they are counted, and from older nodes.
+    /// Chat files, reports and recordings that may exist only on this node; `null` until they are counted.
     data_left: Option<usize>,
     /// The same as a sentence with the reason; `null` if there are none.
     data_why: Option<String>,
-    /// Whether `starling autoscale` has started the drain, and the node is not stopping yet; `null` from older nodes.
-    scale_in: Option<bool>,
+    /// Whether `starling autoscale` has started the drain, and the node is not stopping yet.
+    scale_in: bool,
 }
 
 /// A room that has not moved.

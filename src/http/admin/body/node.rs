@@ -99,7 +99,7 @@ pub(crate) struct LoadBody {
     cpu_millicores: u32,
     /// Outgoing media, megabits per second.
     egress_mbps: u32,
-    /// Outgoing media, kilobits per second; 0 from nodes of earlier versions.
+    /// Outgoing media, kilobits per second.
     egress_kbps: u32,
     /// Rooms on the node.
     rooms: u32,
@@ -161,7 +161,7 @@ pub(crate) struct RecordingLoadBody {
     composing: u32,
     /// Most recordings that the node composes at a time; 0 without the role `transcode`.
     slots: u32,
-    /// Estimated minutes of one core that the waiting and running compositions still need. 0 from nodes of earlier versions.
+    /// Estimated minutes of one core that the waiting and running compositions still need.
     work_minutes: u32,
 }
 

@@ -6,7 +6,6 @@ use crate::http::json_body::read_json;
 use crate::http::meetings::authors::is_valid_share;
 use crate::http::meetings::ownership::{LoggedIn, own_meeting};
 use crate::http::meetings::refusal::MeetingRefusal;
-use crate::http::meetings::settings::require_upgraded;
 use crate::http::meetings::user_audit::UserAudit;
 use crate::http::pasted_links::encode;
 use crate::http::recording_access::{self, is_link, lasting_link};
@@ -66,9 +65,6 @@ pub(super) async fn unshare(
     stored.store().await.map_err(Refusal::from)?;
     audit.record(AuditAction::LinkWithdrawn, &room, &id);
 
-    if session.recordings().next().is_some() {
-        require_upgraded(&state, "refusing the links to this recording")?;
-    }
     tracing::info!(room = room.as_str(), sid = id, "past meeting no longer shared");
     Ok(json(StatusCode::OK, &json!({ "done": "withdrawn" })))
 }

@@ -11,7 +11,7 @@ pub(crate) const REPLICA_WINDOW_BYTES: usize = starling_cluster_types::WINDOW_BY
 /// Without an acknowledgement for this long, an empty change asks for one. A node that has missed a message answers with a
 /// request for a snapshot; a node that is only slow is spared that work.
 pub(crate) const REPLICA_RECEIPT_MAX: Duration = Duration::from_secs(2);
-/// Unanswered empty changes after which a snapshot is sent all the same: a released node requests one only once.
+/// Unanswered empty changes after which a snapshot is sent all the same, in case the requests for one are lost.
 pub(crate) const REPLICA_REMINDERS_MAX: u32 = 4;
 /// Interval between two snapshots for one node.
 pub(crate) const REPLICA_SNAPSHOT_PAUSE: Duration = Duration::from_millis(20);

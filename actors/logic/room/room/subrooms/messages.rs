@@ -90,10 +90,7 @@ impl RoomState {
         let Some(channel) = CHANNELS.get(usize::from(shared.channel)).copied() else { return };
         let at_ms = self.calendar.unix_ms(now).saturating_sub(shared.age_ms.unwrap_or(0).max(0));
 
-        // Nodes of earlier versions send no position.
-        let position =
-            shared.message.position.or_else(|| (channel == Channel::Reliable).then(|| self.log.next_position()));
-        let message = ReliableMessage::from(ReliableMessageBody { at_ms, position, ..(*shared.message).clone() });
+        let message = ReliableMessage::from(ReliableMessageBody { at_ms, ..(*shared.message).clone() });
         let is_repeated = shared.age_ms.is_some();
 
         if shared.is_metrics {

@@ -4,7 +4,6 @@ use super::change_tracker::restored;
 use super::entry::ask;
 use super::*;
 use crate::continuity::document::RELIABLE_TAIL_AGE;
-use crate::continuity::reliable_message::ReliableMessageBody;
 use crate::state::inbox::REPORT_WAIT;
 
 fn sequences(room: &mut Room) -> Vec<u32> {
@@ -27,16 +26,6 @@ fn conversation() -> (Room, String, String) {
     room.send(&alice, &user(2, &[]));
     room.send(&alice, &user(3, &[]));
     (room, alice, bob)
-}
-
-/// The document as a node without positions stores it.
-fn released_document(room: &Room) -> Document {
-    let mut document = room.state.document();
-    for message in &mut document.reliable_messages {
-        *message = ReliableMessageBody { position: None, ..(**message).clone() }.into();
-    }
-    document.sessions.values_mut().for_each(|session| session.admitted = crate::Cursor::default());
-    document
 }
 
 #[test]
@@ -93,14 +82,11 @@ fn message_of_the_server_waits_through_two_changes_of_the_host() {
 
 #[test]
 fn report_cannot_claim_messages_from_before_the_admission() {
-    for has_positions in [true, false] {
-        let (room, alice, bob) = conversation();
-        let document = if has_positions { room.state.document() } else { released_document(&room) };
-        let mut room = restored(&room, document);
-        report(&mut room, &bob, Some((&alice, 0)));
-        room.open_channel(&bob, Channel::Reliable);
-        assert_eq!(sequences(&mut room), [2, 3]);
-    }
+    let (room, alice, bob) = conversation();
+    let mut room = restored(&room, room.state.document());
+    report(&mut room, &bob, Some((&alice, 0)));
+    room.open_channel(&bob, Channel::Reliable);
+    assert_eq!(sequences(&mut room), [2, 3]);
 }
 
 #[test]
@@ -111,17 +97,6 @@ fn quiet_room_repeats_no_message_that_the_client_has_forgotten() {
     report(&mut room, &bob, None);
     room.open_channel(&bob, Channel::Reliable);
     assert!(room.sent().is_empty());
-}
-
-#[test]
-fn merge_with_a_released_host_skips_no_message_of_this_host() {
-    let (released, alice, bob) = conversation();
-    let mut room = restored(&released, released_document(&released));
-    room.send(&alice, &user(4, &[]));
-    room.merge(released_document(&released));
-    report(&mut room, &bob, Some((&alice, 2)));
-    room.open_channel(&bob, Channel::Reliable);
-    assert_eq!(sequences(&mut room), [3, 4]);
 }
 
 #[test]

@@ -117,17 +117,12 @@ fn repetition_is_applied_only_if_the_log_shows_that_it_is_new() {
     let mut room = Room::new();
     room.configure(serde_json::json!({}));
     let document = room.standby_document();
-    assert_eq!(room.continued_from(document.clone()).call("a", Some(1_000), message()), DONE);
+    assert_eq!(room.continued_from(document).call("a", Some(1_000), message()), DONE);
 
     let forgotten = CallProgress::Read(HostReply::Forgotten);
     assert_eq!(room.call("a", Some(1_000), RoomCall::Close), forgotten, "the call is older than the room");
-    let mut of_older_node = document;
-    of_older_node.room.logs_calls = false;
-
-    let mut next = room.continued_from(of_older_node);
-    assert_eq!(next.call("a", Some(1_000), message()), forgotten);
     let set = RoomCall::UpdateMetadata(lk::UpdateRoomMetadataRequest { room: String::new(), metadata: "m".into() });
-    assert!(matches!(next.call("b", Some(1_000), set), CallProgress::Changed(_)), "setting a value twice is harmless");
+    assert!(matches!(room.call("b", Some(1_000), set), CallProgress::Changed(_)), "setting a value twice is harmless");
 }
 
 #[test]

@@ -49,8 +49,5 @@
     </form>
   {/if}
 {:catch error}
-  <!-- Older nodes do not have the route. -->
-  {#if error.status !== 404}
-    <p class="note error">{t('joinByPhone')}: {requestProblem(error)}</p>
-  {/if}
+  <p class="note error">{t('joinByPhone')}: {requestProblem(error)}</p>
 {/await}

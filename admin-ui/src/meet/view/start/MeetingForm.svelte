@@ -17,7 +17,7 @@
   const task = new Task();
   // The field would drop a line break, and join two words.
   const firstTitle = first.title.replaceAll('\n', ' ');
-  // A released node has no co-owners, and a co-owner cannot change them.
+  // A co-owner cannot change the co-owners.
   const mayNameCoOwners = untrack(() => !meeting || meeting.is_owner);
   const firstCoOwners = first.co_owners ?? [];
   let coOwners = $state(firstCoOwners.map(shortName).join('\n'));
