@@ -12,8 +12,8 @@ use std::collections::BTreeMap;
 #[test]
 fn messages_of_released_nodes_are_read_and_written_whole() {
     let checks: BTreeMap<&str, Check> = BTreeMap::from([
-        ("Fetch", lost_of_request::<replication::serve::FetchReplica> as Check),
-        ("Merge", lost_of_request::<replication::serve::MergeDocument>),
+        ("Fetch", lost_of_request::<replication::wire::FetchReplica> as Check),
+        ("Merge", lost_of_request::<replication::wire::MergeDocument>),
         ("document.Message", lost::<starling_room_logic::continuity::wire::Message>),
         ("Expect", lost_of_request::<migration::wire::AwaitRoom>),
         ("Hand", lost_of_request::<migration::wire::ImportSessions>),

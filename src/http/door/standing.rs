@@ -73,6 +73,8 @@ async fn ask(rooms: &dyn RoomBackend, room: &RoomName, claims: &Claims) -> Resul
     let call = RoomCall::Meeting { from, method: InternalMethod::Standing.into(), body };
     let RoomAnswer::Meeting(reply) = rooms.call_room(room, call).await? else { return Ok(None) };
 
-    let standing = serde_json::from_slice(reply.body.as_ref()).ok().filter(|_| reply.status == 200);
-    Ok(Some(standing.ok_or_else(|| Unavailable::new("the room does not report on the participant"))?))
+    match serde_json::from_slice(reply.body.as_ref()) {
+        Ok(standing) if reply.status == 200 => Ok(Some(standing)),
+        _ => Err(Unavailable::new("the room does not report on the participant").into()),
+    }
 }

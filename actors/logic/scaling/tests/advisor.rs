@@ -186,7 +186,7 @@ fn recorders_grow_apart_from_rooms() {
 
     cluster.load("n1").recordings.unstarted = 4;
     assert_eq!((cluster.run(1).wanted, cluster.pool("rec").wanted), (3, 3));
-    cluster.load("n1").recordings.waiting = 6;
+    cluster.load("n1").recordings.work_minutes = 90;
     cluster.run(119);
     assert_eq!(cluster.pool("rec").wanted, 3, "a short queue ends before a machine boots");
     assert_eq!((cluster.run(1).wanted, &*cluster.pool("rec").reason), (3, "90 core-minutes of work on recordings"));

@@ -6,3 +6,4 @@ pub(crate) mod replica_search;
 pub(crate) mod replica_store;
 pub(crate) mod send;
 pub(crate) mod serve;
+pub(crate) mod wire;

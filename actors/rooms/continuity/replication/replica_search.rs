@@ -2,7 +2,7 @@
 
 use crate::continuity::replication::message::MERGE_TIMEOUT;
 use crate::continuity::replication::send::merge_into;
-use crate::continuity::replication::serve::FetchReplica;
+use crate::continuity::replication::wire::FetchReplica;
 use crate::node_context::NodeContext;
 use crate::room::message::RoomMessage;
 use futures_util::future::join_all;

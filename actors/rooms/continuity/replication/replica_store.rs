@@ -1,7 +1,7 @@
 //! Replica store: keeps replicas of other nodes' rooms, and forwards the messages of other replica stores to this node's rooms.
 
 use crate::continuity::replication::message::{ReplicaStoreMessage, TakenReplica};
-use crate::continuity::replication::serve::REPLICATION;
+use crate::continuity::replication::wire::REPLICATION;
 use crate::node_context::NodeContext;
 use crate::placement::message::PlacementMessage;
 use crate::room::message::RoomMessage;

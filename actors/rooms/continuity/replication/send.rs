@@ -1,7 +1,7 @@
 //! Messages of a room's host to the replica stores of other nodes.
 
 use crate::continuity::replication::message::MERGE_TIMEOUT;
-use crate::continuity::replication::serve::{MergeDocument, REPLICATION};
+use crate::continuity::replication::wire::{MergeDocument, REPLICATION};
 use crate::node_context::NodeContext;
 use bytes::Bytes;
 use starling_cluster::limits::BODY_BYTES_MAX;
