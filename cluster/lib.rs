@@ -27,9 +27,3 @@ pub use node::{Cluster, Isolation, JoinError};
 pub use single_node::SingleNode;
 pub use starling_cluster_types::{View, member, view};
 pub use starling_heartbeats as heartbeats;
-
-/// Hexadecimal text, for comparing encoded messages with those of released versions.
-#[cfg(test)]
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}

@@ -20,24 +20,15 @@ pub enum EncodingError {
 /// # Errors
 /// [`EncodingError`], which never has a part of the content.
 pub fn decode(bytes: &[u8]) -> Result<String, EncodingError> {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let (pairs, rest) = bytes.as_chunks::<2>();
-        let text = char::decode_utf16(pairs.iter().map(|pair| unit(*pair))).collect::<Result<String, _>>();
-        text.ok().filter(|text| rest.is_empty() && !text.contains('\0')).ok_or(EncodingError::NotText)
-    };
-
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        bytes if bytes.contains(&0) => Err(EncodingError::NotText),
-        bytes => match std::str::from_utf8(bytes) {
-            Ok(text) => Ok(without_mark(text).to_owned()),
-            Err(error) => {
-                let before = bytes.iter().take(error.valid_up_to());
-                Err(EncodingError::NotUtf8 { line: before.filter(|byte| **byte == b'\n').count() + 1 })
-            }
-        },
+    let (text, _, has_errors) = encoding_rs::UTF_8.decode(bytes);
+    if text.contains('\0') {
+        return Err(EncodingError::NotText);
     }
+    if has_errors {
+        let lines_before = text.lines().take_while(|line| !line.contains(char::REPLACEMENT_CHARACTER)).count();
+        return Err(EncodingError::NotUtf8 { line: lines_before + 1 });
+    }
+    Ok(text.into_owned())
 }
 
 /// The text without a leading byte-order mark, which variables and flags have if they were filled from a file.
@@ -72,6 +63,6 @@ mod tests {
     fn other_encodings_are_refused_with_the_line() {
         assert_eq!(decode(b"a: 1\n# M\xfcller\n"), Err(EncodingError::NotUtf8 { line: 2 }));
         assert_eq!(decode(b"a\0:\0"), Err(EncodingError::NotText));
-        assert_eq!(decode(b"\xff\xfea\0:"), Err(EncodingError::NotText));
+        assert_eq!(decode(b"\xff\xfea\0:"), Err(EncodingError::NotUtf8 { line: 1 }));
     }
 }

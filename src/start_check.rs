@@ -129,8 +129,7 @@ pub fn start_warnings(config: &Config) -> Vec<Warning> {
 /// Whether a program is in one of the folders of `PATH`.
 #[must_use]
 pub fn has_program(name: &str) -> bool {
-    let folders = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&folders).any(|folder| folder.join(name).is_file())
+    which::which(name).is_ok()
 }
 
 fn interfaces() -> BTreeSet<String> {

@@ -70,7 +70,7 @@ const CRATES: [(&str, &str); 50] = [
     ("actors/logic/meeting", "actor-types protocol"),
     ("actors/logic/room", "actor-types cluster-types media-types meeting placement protocol recording"),
     ("actors/support/runtime", "actor-types cluster jobs protocol"),
-    ("actors/support/http-client", "protocol"),
+    ("actors/support/http-client", ""),
     ("actors/support/office", ""),
     ("actors/services/certificates", "cluster http-client protocol runtime"),
     ("actors/support/storage", "actor-types http-client runtime"),

@@ -89,7 +89,7 @@ fn promises(page: &mut String, runs: &[Judged]) {
 
 /// Escapes text for HTML.
 fn escape(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+    html_escape::encode_double_quoted_attribute(text).into()
 }
 
 #[cfg(test)]

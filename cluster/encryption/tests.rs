@@ -45,7 +45,7 @@ fn decrypt(decryptor: &mut Decryptor, datagram: &[u8]) -> Result<Vec<u8>, Decryp
 #[test]
 fn datagrams_are_encrypted_as_released_nodes_expect() {
     assert_eq!(
-        crate::hex(&encrypted(&mut encryptor(1, 1), b"payload")),
+        hex::encode(encrypted(&mut encryptor(1, 1), b"payload")),
         "01467a3ee0b9b14a57f24900000000000000010000000000000000421ccbe173cd630722fa5ecd8873deab3315187441b26c"
     );
 }

@@ -98,9 +98,9 @@ mod tests {
             Envelope { version: VERSION, link: 9, seq: 3, ack: 2, call: 5, answer: 0, content: encode(&call) };
         let part = Content::Part { offset: 4, total: 9, bytes: Bytes::from_static(b"part") };
         let refused = Content::Answer(AnswerBody::Unreadable { why: "new".into() });
-        assert_eq!(crate::hex(&encode(&envelope)), "97010903020500c41381a443616c6c93cd0200cd0384c404626f6479");
-        assert_eq!(crate::hex(&encode(&part)), "81a450617274930409c40470617274");
-        assert_eq!(crate::hex(&encode(&refused)), "81a6416e7377657281aa556e7265616461626c6591a36e6577");
+        assert_eq!(hex::encode(encode(&envelope)), "97010903020500c41381a443616c6c93cd0200cd0384c404626f6479");
+        assert_eq!(hex::encode(encode(&part)), "81a450617274930409c40470617274");
+        assert_eq!(hex::encode(encode(&refused)), "81a6416e7377657281aa556e7265616461626c6591a36e6577");
     }
 
     proptest! {

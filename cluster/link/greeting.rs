@@ -187,15 +187,15 @@ mod tests {
         let refusal = Answer::Refused(Refusal::DuplicateNodeId { address: ([10, 0, 0, 2], 7946).into() });
 
         assert_eq!(
-            crate::hex(&encode(&greeting("ND_a", 7))),
+            hex::encode(encode(&greeting("ND_a", 7))),
             "0000002d97920101a4626c756592a44e445f610781a2563492940a000001cd1f0ace000f4240a5302e312e30a44c696e6b"
         );
         assert_eq!(
-            crate::hex(&encode(&answer)),
+            hex::encode(encode(&answer)),
             "0000004e81a841636365707465649297920101a4626c756592a44e445f610781a2563492940a000001cd1f0ace000f4240a5302e312e30a44c696e6b919292a44e445f620881a2563492940a000002cd1f0a"
         );
         assert_eq!(
-            crate::hex(&encode(&refusal)),
+            hex::encode(encode(&refusal)),
             "0000002881a75265667573656481af4475706c69636174654e6f646549649181a2563492940a000002cd1f0a"
         );
     }

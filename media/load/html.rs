@@ -71,7 +71,7 @@ pub fn page(report: &Report) -> String {
 }
 
 fn escape(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace(" %", "&nbsp;%")
+    html_escape::encode_text(text).replace(" %", "&nbsp;%")
 }
 
 fn table(title: &str, rows: &[Vec<String>], is_head: fn(usize, usize) -> bool) -> String {

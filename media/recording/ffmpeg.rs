@@ -65,9 +65,8 @@ pub fn urgent_command() -> io::Result<Command> {
 /// `preparation` is a part of the shell's script.
 fn command_with(niceness: u8, preparation: &str) -> io::Result<Command> {
     const TIE: &str = "tie='setpriv --pdeathsig KILL'; $tie true 2>/dev/null && set -- $tie \"$@\";";
-    let folders = std::env::var_os("PATH").unwrap_or_else(|| "/usr/local/bin:/usr/bin:/bin".into());
-    let program = std::env::split_paths(&folders).map(|folder| folder.join("ffmpeg")).find(|path| path.is_file());
-    let program = program.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "ffmpeg is not installed"))?;
+    let program =
+        which::which("ffmpeg").map_err(|_| io::Error::new(io::ErrorKind::NotFound, "ffmpeg is not installed"))?;
 
     // A lower limit that the node has stays in force.
     let script = format!(

@@ -82,7 +82,7 @@ fn json_item((time, speaker, text): &Line<'_>) -> TranscriptLine {
 }
 
 fn vtt_block(line @ (time, speaker, text): &Line<'_>) -> String {
-    let escape = |text: &str| one_line(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    let escape = |text: &str| html_escape::encode_text(&one_line(text)).into_owned();
     let [start, end] = [time.start_ms, time.end_ms].map(|ms| format!("{}.{:03}", clock(ms), ms % 1_000));
     match text {
         Ok(text) => format!("\n{start} --> {end}\n<v {}>{}\n", escape(&speaker.name), escape(text)),

@@ -366,7 +366,7 @@ fn mutated_sctp_packets_cause_no_panic_in_rtc_sctp() {
             }
 
             packet[8..12].fill(0);
-            let sum = crc32c(&packet).to_le_bytes();
+            let sum = crc32c::crc32c(&packet).to_le_bytes();
             packet[8..12].copy_from_slice(&sum);
             net.server.sctp.handle(net.now, packet);
             net.now += Duration::from_millis(1);
@@ -408,13 +408,6 @@ fn repeated_init_does_not_replace_the_association() {
         net.client.inject(net.now, &init);
     }
     assert!(!net.client.up && net.run(10, |net| net.client.up));
-}
-
-/// CRC-32C of SCTP (RFC 9260 appendix A).
-fn crc32c(bytes: &[u8]) -> u32 {
-    !bytes.iter().fold(!0u32, |sum, byte| {
-        (0..8).fold(sum ^ u32::from(*byte), |sum, _| if sum & 1 == 1 { 0x82f6_3b78 ^ (sum >> 1) } else { sum >> 1 })
-    })
 }
 
 proptest! {

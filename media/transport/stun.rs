@@ -125,7 +125,7 @@ impl<'a> Message<'a> {
 
         for (offset, kind, value) in attributes(bytes) {
             if kind == FINGERPRINT {
-                let right = (crc32(&bytes[..offset]) ^ FINGERPRINT_XOR).to_be_bytes();
+                let right = (crc32fast::hash(&bytes[..offset]) ^ FINGERPRINT_XOR).to_be_bytes();
                 return (value == right && offset + 8 == bytes.len()).then_some(message);
             }
             // Attributes after MESSAGE-INTEGRITY are not authenticated: ignore them.
@@ -260,29 +260,7 @@ impl Writer {
         let mut signed = self.attribute(MESSAGE_INTEGRITY, tag.as_ref());
         let length = (signed.0.len() - HEADER + 8) as u16;
         signed.0[2..4].copy_from_slice(&length.to_be_bytes());
-        let sum = crc32(&signed.0) ^ FINGERPRINT_XOR;
+        let sum = crc32fast::hash(&signed.0) ^ FINGERPRINT_XOR;
         signed.attribute(FINGERPRINT, &sum.to_be_bytes()).0
     }
-}
-
-/// CRC-32 of ISO 3309 (RFC 8489 §14.7).
-fn crc32(bytes: &[u8]) -> u32 {
-    const TABLE: [u32; 256] = {
-        let mut table = [0; 256];
-        let mut index = 0;
-        while index < 256 {
-            let mut value = index as u32;
-            let mut bit = 0;
-            while bit < 8 {
-                value = if value & 1 == 1 { 0xedb8_8320 ^ (value >> 1) } else { value >> 1 };
-                bit += 1;
-            }
-            table[index] = value;
-            index += 1;
-        }
-
-        table
-    };
-
-    !bytes.iter().fold(!0, |sum: u32, byte| TABLE[usize::from(sum as u8 ^ byte)] ^ (sum >> 8))
 }

@@ -8,7 +8,6 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
@@ -140,10 +139,7 @@ impl Clients {
     fn nonce(&self, path: ClientPath, unix_s: u64) -> String {
         let text = format!("{} {} {}", path.local, path.remote, unix_s / NONCE_TIME_S);
         let tag = hmac::sign(&self.nonces, text.as_bytes());
-        tag.as_ref()[..16].iter().fold(String::new(), |mut nonce, byte| {
-            let _ = write!(nonce, "{byte:02x}");
-            nonce
-        })
+        hex::encode(&tag.as_ref()[..16])
     }
 }
 

@@ -1,5 +1,6 @@
 //! Blocks of IP addresses, and the one definition of a public address.
 
+use ipnet::IpNet;
 use std::net::{IpAddr, Ipv4Addr};
 
 /// Blocks that are not part of the internet (RFC 6890). Those for documentation are missing: no network routes them, and test networks
@@ -45,21 +46,16 @@ fn destination(address: IpAddr) -> IpAddr {
     }
 }
 
-/// Whether a CIDR block (or a bare address) contains an address.
+/// Reads a CIDR block, or a bare address.
+#[must_use]
+pub fn parse_block(text: &str) -> Option<IpNet> {
+    text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from))
+}
+
+/// Whether a block contains an address.
 #[must_use]
 pub fn contains(block: &str, address: IpAddr) -> bool {
-    let (network, length) = block.split_once('/').unwrap_or((block, ""));
-    let Ok(network) = network.parse::<IpAddr>() else { return false };
-    let bits = |address: IpAddr| match address {
-        IpAddr::V4(v4) => (u128::from(v4.to_bits()) << 96, 32),
-        IpAddr::V6(v6) => (v6.to_bits(), 128),
-    };
-    let (network_bits, full) = bits(network);
-    let (address_bits, _) = bits(address);
-    let length: u32 = if length.is_empty() { full } else { length.parse().unwrap_or(full).min(full) };
-    let mask = u128::MAX.checked_shl(128 - length).unwrap_or(0);
-
-    network.is_ipv4() == address.is_ipv4() && network_bits & mask == address_bits & mask
+    parse_block(block).is_some_and(|block| block.contains(&address))
 }
 
 #[cfg(test)]

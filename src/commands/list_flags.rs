@@ -6,11 +6,10 @@ use crate::commands::operator_cli::ApiFlags;
 use crate::commands::query::get;
 use crate::commands::status::{list, table};
 use clap::Args;
+use jiff::Timestamp;
 use serde_json::{Value, json};
 use starling::config::duration::from_flag;
 use starling_runtime::clock::{calendar, millis};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -91,14 +90,13 @@ pub(crate) fn all_pages(
 
 /// Milliseconds since the epoch.
 pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
-    let time = OffsetDateTime::parse(text, &Rfc3339)
-        .or_else(|_| OffsetDateTime::parse(&format!("{text}T00:00:00Z"), &Rfc3339));
+    let time = text.parse::<Timestamp>().or_else(|_| format!("{text}T00:00:00Z").parse());
 
     // A number alone could be meant as a year or as a Unix time.
     let age = if text.ends_with(char::is_alphabetic) { from_flag(text).ok() } else { None };
     let found = time
         .ok()
-        .map(|time| time.unix_timestamp() * 1_000)
+        .map(|time| time.as_second() * 1_000)
         .or_else(|| Some(calendar().unix_ms.saturating_sub(millis(age?))));
     found.ok_or_else(|| {
         "expected a day such as 2026-03-01, a time such as 2026-03-01T09:00:00+01:00, or an age such as 7d".into()
@@ -107,6 +105,6 @@ pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
 
 /// The text of a time in milliseconds since the epoch.
 pub(crate) fn utc(ms: &Value) -> String {
-    let at = ms.as_i64().and_then(|ms| OffsetDateTime::from_unix_timestamp(ms / 1_000).ok());
-    at.map_or_else(|| "-".into(), |at| format!("{}T{:02}:{:02}:{:02}Z", at.date(), at.hour(), at.minute(), at.second()))
+    let at = ms.as_i64().and_then(|ms| Timestamp::from_second(ms / 1_000).ok());
+    at.map_or_else(|| "-".into(), |at| at.to_string())
 }

@@ -5,9 +5,11 @@ use crate::commands::list_flags::all_pages;
 use crate::commands::operate::{print_answer, run as request};
 use crate::commands::operator_cli::ApiFlags;
 use crate::commands::status::{table, text};
+use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use starling::config::duration::from_flag;
+use starling_meeting::Lock;
 use starling_runtime::clock::millis;
 use std::time::Duration;
 
@@ -85,7 +87,7 @@ pub(crate) struct MeetingSettings {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     wait_for_host: Option<bool>,
     /// Features that guests cannot use, separated by commas, or none.
-    #[arg(long, value_delimiter = ',', value_parser = ["chat", "private_chat", "screen", "camera", "notes", "whiteboard", "other_cameras", "people", "public_chat", "files", "polls", "none"])]
+    #[arg(long, value_delimiter = ',', value_parser = lock_names())]
     locks: Option<Vec<String>>,
 }
 
@@ -101,6 +103,10 @@ impl MeetingSettings {
         ];
         fields.into_iter().filter(|(_, value)| !value.is_null())
     }
+}
+
+fn lock_names() -> PossibleValuesParser {
+    PossibleValuesParser::new(Lock::ALL.map(Lock::name).into_iter().chain(["none"]))
 }
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
@@ -150,7 +156,7 @@ pub(crate) fn run(command: &MeetingCommand, now_s: fn() -> i64) -> Result<(), An
 }
 
 fn row(meeting: &Value) -> Vec<String> {
-    let created = time::OffsetDateTime::from_unix_timestamp(meeting["created_ms"].as_i64().unwrap_or(0) / 1_000);
-    let created = created.map(|at| at.date().to_string()).unwrap_or_default();
+    let created = jiff::Timestamp::from_millisecond(meeting["created_ms"].as_i64().unwrap_or(0));
+    let created = created.map(|at| at.strftime("%F").to_string()).unwrap_or_default();
     vec![text(&meeting["room"]), created, text(&meeting["owner"]), text(&meeting["title"])]
 }

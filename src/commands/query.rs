@@ -124,9 +124,8 @@ fn events_path(arguments: &Events, after: Option<i64>) -> String {
 }
 
 fn event_line(event: &Value) -> String {
-    let seconds = event["at_ms"].as_i64().unwrap_or(0).div_euclid(1_000);
-    let clock = seconds.rem_euclid(86_400);
-    let at = format!("{:02}:{:02}:{:02}Z", clock / 3_600, clock / 60 % 60, clock % 60);
+    let at =
+        jiff::Timestamp::from_millisecond(event["at_ms"].as_i64().unwrap_or(0)).unwrap_or_default().strftime("%TZ");
 
     let mut line = format!("{at}  {}", text(&event["kind"]));
     for name in ["action", "who", "room", "from", "to", "epoch", "took_ms", "why"] {

@@ -341,3 +341,16 @@ fn wrong_field_of_a_preset_is_an_error_that_names_it() {
         assert!(messages.len() == 1 && is_named(&messages[0]), "{messages:?}");
     }
 }
+
+#[test]
+fn choices_are_read_in_any_letter_case() {
+    let yaml = "meetings: {access: Link}
+roles: [ROOM, Record]"
+        .to_owned();
+    let Loaded { config, errors, .. } = load(&Sources { yaml: Some(yaml), ..Sources::default() });
+    assert!(errors.is_empty(), "{errors:?}");
+    assert_eq!(
+        serde_json::json!([config.meetings.access, config.roles]),
+        serde_json::json!(["link", ["room", "record"]])
+    );
+}

@@ -6,6 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use starling_media::codec::Codec;
 use starling_media::command::SpeechThreshold;
 use starling_protocol::keys::Secret;
+use starling_runtime::address::parse_block;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -85,11 +86,7 @@ pub(super) fn cidr_errors(name: &'static str, entries: &[String]) -> impl Iterat
 /// Whether the text is an IP address, or a block of them such as `10.0.0.0/8`.
 #[must_use]
 pub fn is_block(text: &str) -> bool {
-    let (address, length) = text.split_once('/').map_or((text, None), |(address, length)| (address, Some(length)));
-    address.parse::<IpAddr>().is_ok_and(|address| {
-        let longest = if address.is_ipv4() { 32 } else { 128 };
-        length.is_none_or(|length| length.parse::<u8>().is_ok_and(|length| length <= longest))
-    })
+    parse_block(text).is_some()
 }
 
 /// Adaptation to clients with little bandwidth.

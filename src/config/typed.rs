@@ -168,11 +168,14 @@ impl<'de> Deserializer<'de> for &'de Node {
     fn deserialize_enum<V: Visitor<'de>>(
         self,
         _: &'static str,
-        _: &'static [&'static str],
+        variants: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, ValueError> {
         match (&self.value, self.text()) {
-            (_, Some(text)) => visitor.visit_enum(text.into_deserializer()),
+            (_, Some(text)) => {
+                let variant = variants.iter().copied().find(|variant| variant.eq_ignore_ascii_case(text));
+                visitor.visit_enum(variant.unwrap_or(text).into_deserializer())
+            }
             (Value::Section(section), _) => {
                 visitor.visit_enum(MapAccessDeserializer::new(Keys { entries: section.iter(), current: None }))
             }

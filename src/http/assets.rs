@@ -8,6 +8,7 @@ use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{Html, IntoResponse, Response};
+use html_escape::encode_text;
 use std::sync::Arc;
 
 /// For files below `assets/`: Vite puts a hash of the content into their names.
@@ -66,7 +67,7 @@ pub(super) fn landing(state: &HttpState) -> Response {
         <meta name=\"viewport\" content=\"width=device-width\">\
         <style>:root{color-scheme:light dark}body{font:1rem system-ui;margin:4rem auto;max-width:30rem;padding:0 1rem}</style>";
     let prefix = &state.path_prefix;
-    let name = escaped(&state.meetings.config.name);
+    let name = encode_text(&state.meetings.config.name);
     let links = format!(
         "<ul><li><a href=\"{prefix}/meet\">Join a meeting</a></li><li><a href=\"{prefix}/admin\">Administration</a></li></ul></html>"
     );
@@ -102,13 +103,9 @@ fn negotiated(name: &str, request: &HeaderMap, content_type: &'static str, cache
 
 /// HTML of a page whose title is `meetings.name`, with the operator's languages.
 fn named_page(name: &str, state: &HttpState) -> String {
-    let title = format!("<title>{}</title>", escaped(&state.meetings.config.name));
+    let title = format!("<title>{}</title>", encode_text(&state.meetings.config.name));
     let languages = format!("<meta name=\"languages\" content=\"{}\">", state.meetings.languages.tags());
     page(name, &state.path_prefix).replacen(BUILT_TITLE, &(title + &languages), 1)
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
 /// HTML of a page, whose files are below `prefix`.

@@ -1,11 +1,11 @@
 //! Settings of the service.
 
-use crate::routing::numbers::network;
 use serde::{Deserialize, Serialize};
 use starling_certificates::CertificateFiles;
 use starling_protocol::keys::Secret;
 use starling_protocol::limits::Limits;
 use starling_runtime::address::AllowedAddresses;
+use starling_runtime::address::parse_block;
 use starling_runtime::live_setting::LiveSetting;
 use starling_sip::digest::Credentials;
 use starling_sip::{Encryption, Transport, Uri, check_header};
@@ -125,7 +125,7 @@ impl Provider {
             (self.cert_file.is_empty() == self.key_file.is_empty(), "cert_file and key_file belong together"),
             (self.cert_file.is_empty() || self.transport == Transport::Tls, "cert_file needs transport: tls"),
             (
-                self.addresses.iter().all(|it| network(it).is_some()),
+                self.addresses.iter().all(|it| parse_block(it).is_some()),
                 "addresses must be IP addresses or networks such as 192.0.2.0/24",
             ),
             (

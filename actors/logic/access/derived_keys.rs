@@ -3,17 +3,11 @@
 
 use aws_lc_rs::hmac;
 use starling_protocol::keys::{KeyRing, Secret};
-use std::fmt::Write as _;
 
 /// Derives the secret for a purpose.
 pub fn derive(secret: &str, purpose: &str) -> Secret {
     let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), purpose.as_bytes());
-    let mut text = String::new();
-    for byte in tag.as_ref() {
-        // Writing to a string cannot fail.
-        let _ = write!(text, "{byte:02x}");
-    }
-    Secret::new(text)
+    Secret::new(hex::encode(tag))
 }
 
 /// The same keys with the secrets for a purpose.

@@ -87,7 +87,7 @@ fn size(key: &str, record: &Record) -> usize {
 
 /// A short key for content of any length.
 pub(crate) fn digest(content: &[u8]) -> String {
-    Sha256::digest(content).iter().take(16).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&Sha256::digest(content)[..16])
 }
 
 fn is_limited(key: &str) -> bool {

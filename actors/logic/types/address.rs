@@ -1,6 +1,6 @@
 //! The addresses to which a request may make a node connect.
 
-pub use starling_address::{contains, is_public};
+pub use starling_address::{contains, is_public, parse_block};
 use std::net::IpAddr;
 use std::sync::Arc;
 

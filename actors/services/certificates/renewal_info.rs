@@ -5,12 +5,12 @@ use crate::files::unix_time;
 use crate::renewal::Advice;
 use http::header::RETRY_AFTER;
 use instant_acme::CertificateIdentifier;
+use jiff::Timestamp;
+use jiff::fmt::rfc2822::DateTimeParser;
 use reqwest::{Client, Response};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use std::time::{Duration, UNIX_EPOCH};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
+use std::time::Duration;
 
 /// Longest accepted response, bytes.
 const BODY_BYTES_MAX: usize = 64 * 1024;
@@ -39,10 +39,7 @@ struct Window {
 impl Window {
     /// Start and end as Unix times.
     fn times(&self) -> Result<(Duration, Duration), InfoError> {
-        let time = |text| {
-            let seconds = OffsetDateTime::parse(text, &Rfc3339).ok()?.unix_timestamp();
-            Some(Duration::from_secs(u64::try_from(seconds).unwrap_or(0)))
-        };
+        let time = |text: &str| text.parse().ok().map(unix_time);
         time(&self.start).zip(time(&self.end)).filter(|(start, end)| start <= end).ok_or(InfoError::Window)
     }
 }
@@ -106,9 +103,12 @@ async fn json<T: DeserializeOwned>(response: Response) -> Result<T, InfoError> {
 
 /// The value of `Retry-After`, which has seconds or a date (RFC 9110 §10.2.3).
 fn pause(value: &str, now: Duration) -> Option<Duration> {
-    let until_date =
-        || Some(httpdate::parse_http_date(value).ok()?.duration_since(UNIX_EPOCH).ok()?.saturating_sub(now));
+    let until_date = || Some(unix_time(DateTimeParser::new().parse_timestamp(value).ok()?).saturating_sub(now));
     value.parse().ok().map(Duration::from_secs).or_else(until_date)
+}
+
+fn unix_time(time: Timestamp) -> Duration {
+    Duration::from_secs(time.as_second().try_into().unwrap_or(0))
 }
 
 #[cfg(test)]

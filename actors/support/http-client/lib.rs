@@ -1,13 +1,11 @@
 //! TLS and HTTP clients that verify servers with the root certificates of this machine. The certificates are read at the first
 //! handshake, so that plain HTTP works on a machine that has none, and HTTPS works as soon as they are installed.
 
-use starling_protocol::text_file::decode;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use tokio_rustls::rustls::client::WebPkiServerVerifier;
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use tokio_rustls::rustls::crypto::{CryptoProvider, aws_lc_rs, verify_tls12_signature, verify_tls13_signature};
-use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
@@ -41,10 +39,6 @@ pub enum RootsError {
 pub fn root_certificates() -> Result<RootCertStore, RootsError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-
-    // rustls-native-certs skips the first certificate after a byte-order mark, and all of them in UTF-16.
-    let named = std::env::var_os(FILE_VARIABLE).and_then(|file| std::fs::read(file).ok());
-    roots.add_parsable_certificates(named.map(certificates).unwrap_or_default());
     if !roots.is_empty() {
         return Ok(roots);
     }
@@ -55,13 +49,6 @@ pub fn root_certificates() -> Result<RootCertStore, RootsError> {
     };
     let reason = std::fs::File::open(&path).map_or_else(|error| error.to_string(), |_| "none in PEM format".to_owned());
     Err(RootsError::Variable { variable, path: Path::new(&path).display().to_string(), reason })
-}
-
-/// Certificates in a PEM file, which editors may have saved with a byte-order mark.
-fn certificates(content: Vec<u8>) -> Vec<CertificateDer<'static>> {
-    // Comments between the certificates may have any encoding.
-    let content = decode(&content).map_or(content, String::into_bytes);
-    CertificateDer::pem_slice_iter(&content).filter_map(Result::ok).collect()
 }
 
 /// Configuration of a TLS client. Without root certificates, handshakes fail with the text of a [`RootsError`].
@@ -134,20 +121,5 @@ impl ServerCertVerifier for MachineVerifier {
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.provider.signature_verification_algorithms.supported_schemes()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn pem_file_is_read_in_every_encoding() {
-        let text = "-----BEGIN CERTIFICATE-----\r\nAAAA\r\n-----END CERTIFICATE-----\r\n";
-        let utf16 = [0xff, 0xfe].into_iter().chain(text.encode_utf16().flat_map(u16::to_le_bytes)).collect();
-        let latin1 = [b"# caf\xe9\n", text.as_bytes()].concat();
-        for content in [text.into(), format!("\u{feff}{text}").into_bytes(), utf16, latin1] {
-            assert_eq!(certificates(content), [CertificateDer::from(vec![0; 3])]);
-        }
     }
 }

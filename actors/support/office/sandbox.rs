@@ -96,6 +96,5 @@ impl Office {
 }
 
 fn find_program(name: &str) -> Option<PathBuf> {
-    let folders = std::env::var_os("PATH").unwrap_or_else(|| "/usr/local/bin:/usr/bin:/bin".into());
-    std::env::split_paths(&folders).find_map(|folder| folder.join(name).canonicalize().ok())
+    which::which(name).ok()?.canonicalize().ok()
 }

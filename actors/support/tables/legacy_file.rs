@@ -53,7 +53,7 @@ impl<'a> LegacyFile<'a> {
     }
 
     fn hash(&self) -> String {
-        Sha256::digest(&self.bytes).iter().map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(Sha256::digest(&self.bytes))
     }
 }
 

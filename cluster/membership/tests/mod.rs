@@ -23,7 +23,7 @@ fn announcements_are_those_of_released_nodes() {
     });
 
     assert_eq!(
-        crate::hex(&announced.expect("an announcement")),
+        hex::encode(announced.expect("an announcement")),
         "000a0000028a3e0f4e445f74657374696e67303030303180d8c1a28c340000000a0000038a3e0f4e445f74657374696e673030303031000006"
     );
 }

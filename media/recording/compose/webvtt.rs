@@ -48,7 +48,7 @@ fn time(us: i64) -> String {
 
 /// A name as one line of plain text.
 fn escape(name: &str) -> String {
-    one_line(name).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+    html_escape::encode_text(&one_line(name)).into()
 }
 
 #[cfg(test)]

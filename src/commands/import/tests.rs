@@ -39,16 +39,21 @@ fn slide_outside_of_its_recording_is_not_read() {
 }
 
 #[test]
-fn metadata_with_a_bom_crlf_or_latin_1_are_read() {
+fn metadata_with_a_bom_and_crlf_are_read_and_latin_1_is_refused() {
     let text = "<?xml version=\"1.0\"?>\r\n<recording>\r\n<id>a-1</id><start_time> 5 </start_time>\r\n<meta>\
         <meetingId>m</meetingId><meetingName>Größe &amp; <![CDATA[<Maß>]]> &#x41;</meetingName></meta></recording>";
-    let latin_1 = text.chars().map(|letter| u8::try_from(letter).unwrap()).collect();
-    for bytes in [format!("\u{feff}{text}").into_bytes(), latin_1] {
-        let folder = folder_with(&[("unpublished/video/a-1/metadata.xml", &bytes)]);
-        let (meeting, _) = metadata::read(&folders::find(folder.path()).unwrap()["a-1"], "moodle").unwrap();
-        assert_eq!((&*meeting.meeting_id, &*meeting.name, meeting.started_ms), ("m", "Größe & <Maß> A", 5));
-        assert!(!meeting.is_published);
-    }
+    let read = |bytes: &[u8]| {
+        let folder = folder_with(&[("unpublished/video/a-1/metadata.xml", bytes)]);
+        metadata::read(&folders::find(folder.path()).unwrap()["a-1"], "moodle")
+    };
+
+    let (meeting, _) = read(format!("\u{feff}{text}").as_bytes()).unwrap();
+    assert_eq!((&*meeting.meeting_id, &*meeting.name, meeting.started_ms), ("m", "Größe & <Maß> A", 5));
+    assert!(!meeting.is_published);
+
+    let latin_1: Vec<u8> = text.chars().map(|letter| u8::try_from(letter).unwrap()).collect();
+    let error = read(&latin_1).map(drop).unwrap_err().to_string();
+    assert!(error.contains("metadata.xml") && error.to_uppercase().contains("UTF-8"), "{error}");
 }
 
 #[test]

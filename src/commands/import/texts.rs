@@ -2,11 +2,12 @@
 
 use super::folders::Folders;
 use super::timeline::milliseconds;
-use super::xml::{self, decode};
+use super::xml;
 use crate::commands::error::AnyError;
 use serde::Deserialize;
 use starling_integrations::bigbluebutton::plain_text;
 use starling_objects::{CaptionTrack, Captions, Chat, ChatMessage};
+use starling_protocol::text_file::decode;
 use std::path::Path;
 
 const CHATS: [(&str, &str); 3] =
@@ -103,5 +104,5 @@ fn read(path: &Path) -> Result<String, AnyError> {
     if path.metadata()?.len() > CAPTIONS_BYTES_MAX as u64 {
         return Err("the file is too large".into());
     }
-    Ok(decode(&std::fs::read(path)?).trim_start_matches('\u{feff}').to_owned())
+    Ok(decode(&std::fs::read(path)?)?)
 }

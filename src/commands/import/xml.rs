@@ -7,7 +7,7 @@ use quick_xml::escape::resolve_predefined_entity;
 use quick_xml::events::{BytesRef, BytesStart, Event};
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, Cursor, Read};
+use std::io::BufReader;
 use std::path::Path;
 
 const FILE_BYTES_MAX: u64 = 512 << 20;
@@ -47,7 +47,7 @@ fn read_elements(path: &Path, mut visit: impl FnMut(Element)) -> Result<(), AnyE
         return Err(format!("the file exceeds the limit of {FILE_BYTES_MAX} bytes").into());
     }
 
-    let mut reader = Reader::from_reader(BufReader::new(DecodedFile::open(path)?));
+    let mut reader = Reader::from_reader(BufReader::new(File::open(path)?));
     reader.config_mut().expand_empty_elements = true;
     let mut buffer = Vec::new();
     let mut open: Vec<Element> = Vec::new();
@@ -97,32 +97,4 @@ fn resolve(reference: &BytesRef<'_>) -> Result<String, AnyError> {
     }
     let name: &str = reference;
     Ok(resolve_predefined_entity(name).map_or_else(|| format!("&{name};"), str::to_owned))
-}
-
-/// A file as UTF-8, the only encoding that the parser takes. It is decoded tag by tag, which cuts no character in two.
-struct DecodedFile {
-    file: BufReader<File>,
-    piece: Cursor<String>,
-}
-
-impl DecodedFile {
-    fn open(path: &Path) -> io::Result<Self> {
-        Ok(Self { file: BufReader::new(File::open(path)?), piece: Cursor::default() })
-    }
-}
-
-impl Read for DecodedFile {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.piece.fill_buf()?.is_empty() {
-            let mut bytes = Vec::new();
-            self.file.read_until(b'>', &mut bytes)?;
-            self.piece = Cursor::new(decode(&bytes));
-        }
-        self.piece.read(buffer)
-    }
-}
-
-/// BigBlueButton writes UTF-8. Other bytes come from an editor that saves Latin-1.
-pub(super) fn decode(bytes: &[u8]) -> String {
-    str::from_utf8(bytes).map_or_else(|_| bytes.iter().copied().map(char::from).collect(), str::to_owned)
 }

@@ -6,6 +6,7 @@ use super::findings::{Certificate, Clock, Domain, Facts, Place, Port, Server};
 use super::tls_client::{self, TlsError};
 use axum::http::Uri;
 use futures_util::future::join_all;
+use jiff::fmt::rfc2822::DateTimeParser;
 use starling::config::{Config, PortRange};
 use starling::{bucket_error, default_address, machine_addresses};
 use starling_certificates::validity_of;
@@ -276,6 +277,6 @@ fn cause(error: &dyn std::error::Error) -> String {
 async fn date(url: &str) -> Result<SystemTime, String> {
     let client = starling_http_client::http_client().timeout(ANSWER_TIMEOUT).build().map_err(|error| cause(&error))?;
     let response = client.head(url).send().await.map_err(|error| cause(&error))?;
-    let date = response.headers().get("date").and_then(|date| httpdate::parse_http_date(date.to_str().ok()?).ok());
-    date.ok_or_else(|| "its answer has no date".to_owned())
+    let date = response.headers().get("date").and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
+    date.map(SystemTime::from).ok_or_else(|| "its answer has no date".to_owned())
 }

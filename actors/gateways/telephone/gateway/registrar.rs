@@ -3,12 +3,13 @@
 use super::retries::{Failure, Retries};
 use super::{Gateway, Inbox};
 use crate::call::message::Input;
-use crate::routing::numbers::{covers, network};
+use crate::routing::numbers::covers;
 use crate::settings::Provider;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use starling_jobs::policy::REGISTRATIONS;
 use starling_jobs::{Effect, Job, Jobs, Owner};
+use starling_runtime::address::parse_block;
 use starling_runtime::clock;
 use starling_sip::{Peer, Registration, Uri};
 use std::mem::take;
@@ -71,7 +72,7 @@ impl Gateway {
     pub(crate) fn networks_around(&self, ip: IpAddr) -> Vec<IpNet> {
         let mut networks = Vec::new();
         for provider in self.providers_at(ip) {
-            networks.extend(provider.addresses.iter().filter_map(|text| network(text)));
+            networks.extend(provider.addresses.iter().filter_map(|text| parse_block(text)));
             let accounts = self.accounts.lock();
             let servers = accounts.get(&provider.name).into_iter().flat_map(|account| &account.servers);
             networks.extend(servers.map(|server| IpNet::from(server.source.ip())));
@@ -79,7 +80,7 @@ impl Gateway {
 
         let table = self.shared.routing.registry.table();
         let trunks = table.inbound().filter(|trunk| covers(&trunk.allowed_addresses, ip));
-        networks.extend(trunks.flat_map(|trunk| &trunk.allowed_addresses).filter_map(|text| network(text)));
+        networks.extend(trunks.flat_map(|trunk| &trunk.allowed_addresses).filter_map(|text| parse_block(text)));
         networks.retain(|network| network.prefix_len() >= PREFIX_BITS_MIN);
         IpNet::aggregate(&networks)
     }

@@ -3,13 +3,14 @@
 
 use super::dispatch::room_and_pin;
 use super::fields::{check_durations, check_headers, media};
-use super::numbers::{compete, network};
+use super::numbers::compete;
 use super::table::{Item, RoutingTable};
 use crate::error::{Result, TelephoneError, invalid, require};
 use crate::settings::Settings;
 use prost::Message as _;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::sip_dispatch_rule::Rule;
+use starling_runtime::address::parse_block;
 use starling_sip::Uri;
 
 const TRUNKS_MAX: usize = 1_000;
@@ -57,7 +58,7 @@ impl RoutingTable {
             "the trunk needs allowed_addresses or auth_username, unless telephone.providers names the source of its calls",
         )?;
 
-        let are_networks = trunk.allowed_addresses.iter().all(|it| network(it).is_some());
+        let are_networks = trunk.allowed_addresses.iter().all(|it| parse_block(it).is_some());
         require(are_networks, "allowed_addresses must be IP addresses or networks such as 192.0.2.0/24")?;
         require(
             matches!(trunk.ringing_timeout_status, 0 | 400..700),

@@ -1,6 +1,6 @@
 //! Phone numbers and source addresses.
 
-use ipnet::IpNet;
+use starling_runtime::address::contains;
 use std::net::IpAddr;
 
 /// A number without the signs that only make it readable. Other names stay as they are.
@@ -39,10 +39,6 @@ pub(crate) fn masked(number: &str) -> String {
     format!("••• {}", last_digits(number)).trim_end().into()
 }
 
-pub(crate) fn network(text: &str) -> Option<IpNet> {
-    text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from))
-}
-
 pub(crate) fn covers(networks: &[String], ip: IpAddr) -> bool {
-    networks.iter().filter_map(|text| network(text)).any(|network| network.contains(&ip.to_canonical()))
+    networks.iter().any(|block| contains(block, ip.to_canonical()))
 }

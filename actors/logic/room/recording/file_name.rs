@@ -4,6 +4,7 @@ use crate::recording::RosterParticipant;
 use crate::recording::output::FileOutput;
 use crate::recording::plan::Plan;
 use crate::recording::selection::{Selection, VideoSource};
+use jiff::Timestamp;
 use starling_media_types::codec::{Codec, Kind};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
@@ -116,14 +117,13 @@ pub(super) fn filled(template: &str, egress: &lk::EgressInfo) -> String {
 
 /// A time as the suffix of a name, such as `20261217181500250`.
 pub(super) fn timestamp(unix_ns: i64) -> String {
-    Time::of(unix_ns).digits()
+    utc("%Y%m%d%H%M%S%3f", unix_ns)
 }
 
 /// A time such as `2026-12-17T18:15:00.250Z`.
 #[must_use]
 pub fn rfc_3339(unix_ns: i64) -> String {
-    let Time { date: (year, month, day), clock: (hour, minute, second), ms } = Time::of(unix_ns);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{ms:03}Z")
+    utc("%FT%T.%3fZ", unix_ns)
 }
 
 fn path_with_ending(path: &str, ending: &str) -> String {
@@ -146,8 +146,8 @@ fn placeholders(egress: &lk::EgressInfo, track: Option<NamedTrack>) -> Vec<Place
     let mut placeholders = vec![
         ("{room_name}", egress.room_name.clone()),
         ("{room_id}", egress.room_id.clone()),
-        ("{time}", Time::of(egress.started_at).readable()),
-        ("{utc}", Time::of(egress.started_at).digits()),
+        ("{time}", utc("%FT%H%M%S", egress.started_at)),
+        ("{utc}", utc("%Y%m%d%H%M%S%3f", egress.started_at)),
     ];
 
     let identity = match (&egress.request, unified_selection(egress)) {
@@ -238,53 +238,9 @@ fn cut(text: &str, bytes: usize) -> &str {
     &text[..text.floor_char_boundary(bytes)]
 }
 
-/// A time in UTC.
-struct Time {
-    /// Year, month and day.
-    date: (i64, i64, i64),
-    /// Hour, minute and second.
-    clock: (i64, i64, i64),
-    ms: i64,
-}
-
-impl Time {
-    /// `unix_ns`: nanoseconds since 1970.
-    fn of(unix_ns: i64) -> Self {
-        let unix_s = unix_ns.div_euclid(1_000_000_000);
-        let days = unix_s.div_euclid(86_400);
-        let second = unix_s.rem_euclid(86_400);
-
-        // Howard Hinnant's civil_from_days: years of 400-year eras that begin in March.
-        let shifted = days + 719_468;
-        let era = shifted.div_euclid(146_097);
-        let day_of_era = shifted.rem_euclid(146_097);
-        let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-        let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-        let month_from_march = (5 * day_of_year + 2) / 153;
-        let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
-        let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
-        let year = year_of_era + era * 400 + i64::from(month <= 2);
-
-        Self {
-            date: (year, month, day),
-            clock: (second / 3_600, second / 60 % 60, second % 60),
-            ms: unix_ns.rem_euclid(1_000_000_000) / 1_000_000,
-        }
-    }
-
-    /// Such as `2026-12-17T181500`.
-    fn readable(&self) -> String {
-        let (year, month, day) = self.date;
-        let (hour, minute, second) = self.clock;
-        format!("{year:04}-{month:02}-{day:02}T{hour:02}{minute:02}{second:02}")
-    }
-
-    /// Such as `20261217181500250`, with milliseconds.
-    fn digits(&self) -> String {
-        let (year, month, day) = self.date;
-        let (hour, minute, second) = self.clock;
-        format!("{year:04}{month:02}{day:02}{hour:02}{minute:02}{second:02}{:03}", self.ms)
-    }
+/// Formats nanoseconds since 1970 in UTC.
+fn utc(format: &str, unix_ns: i64) -> String {
+    Timestamp::from_nanosecond(unix_ns.into()).unwrap_or_default().strftime(format).to_string()
 }
 
 #[cfg(test)]
