@@ -258,10 +258,7 @@ fn code(file: &Path) -> String {
 
 fn is_test(file: &Path) -> bool {
     let inside = file.strip_prefix(root()).unwrap_or(file).with_extension("");
-    inside
-        .iter()
-        .map(|part| part.to_string_lossy())
-        .any(|part| part.split('_').any(|word| ["test", "tests", "testing"].contains(&word)))
+    inside.iter().any(|part| ["tests", "testing", "test_client"].iter().any(|name| part == *name))
 }
 
 fn sources(folder: &str) -> Vec<(PathBuf, String)> {
@@ -432,6 +429,18 @@ fn every_file_says_what_it_is() {
             let text = fs::read_to_string(&file).unwrap();
             assert!(text.starts_with("//!"), "{} does not begin with //!", file.display());
         }
+    }
+}
+
+#[test]
+fn unit_tests_are_in_their_file_or_in_a_module_named_tests() {
+    for file in CRATE_FOLDERS.into_iter().flat_map(rust_files) {
+        let text = fs::read_to_string(&file).unwrap();
+        let has_inline_module =
+            text.contains("#[cfg(test)]\nmod tests {") || text.contains("#[cfg(test)]\npub(crate) mod tests {");
+        let has_tests = text.contains("#[test]") || text.contains("#[tokio::test");
+        assert!(!has_tests || has_inline_module || is_test(&file), "{} has tests in a third place", file.display());
+        assert!(!text.contains("\n#[path"), "{} includes a module by its path", file.display());
     }
 }
 

@@ -1,21 +1,21 @@
 //! The actor of the egress service: passes messages to [`EgressState`], and carries out the effects that it returns.
 
-use crate::archive;
 use crate::assist::Assistant;
+use crate::composition::progress::RecordingWork;
 use crate::config::{EgressConfig, Retention};
-use crate::disk_store::DiskStore;
 use crate::live::Composer;
 use crate::message::{EgressEvent, EgressMessage, EgressQuery, EgressRequest};
-use crate::node_selection::{other_composers, replaceable_log_nodes};
-use crate::progress::RecordingWork;
+use crate::nodes::selection::{other_composers, replaceable_log_nodes};
 use crate::recorder::RecorderMessage;
 use crate::recorder::log::LogError;
 use crate::recording::Recording;
 use crate::service::{EgressService, Recorder, now_ns};
-use crate::shared_store::FirstScan;
 use crate::speech::sessions::CaptionSessions;
 use crate::speech::tap::Tap;
 use crate::state::EgressState;
+use crate::store::archive;
+use crate::store::disk::DiskStore;
+use crate::store::shared::FirstScan;
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, SupervisionEvent};
 use serde_json::json;
 use starling_cluster::member::RecordingLoad;

@@ -2,18 +2,18 @@
 
 use crate::actor::{EgressActor, EgressArguments};
 use crate::assist::Assistant;
+use crate::composition::progress::RecordingWork;
 use crate::config::{DeliveryConfig, EgressConfig};
-use crate::disk_store::DiskStore;
 use crate::hls::Followed;
 use crate::live::Composer;
 use crate::message::{EgressMessage, EgressQuery};
-use crate::progress::RecordingWork;
+use crate::nodes::wire::{FilePart, ListQueue, ListWork, MarkStopped, ReadResult, Retry};
 use crate::recorder::RecorderMessage;
-use crate::shared_store::{FirstScan, read_result};
 use crate::speech::Endpoint;
 use crate::speech::queue::{Claim, Queue};
 use crate::speech::sessions::CaptionSessions;
-use crate::wire::{FilePart, ListQueue, ListWork, MarkStopped, ReadResult, Retry};
+use crate::store::disk::DiskStore;
+use crate::store::shared::{FirstScan, read_result};
 use futures_util::FutureExt;
 use ractor::{Actor, ActorRef, SpawnErr};
 use starling_cluster::member::{Member, MemberId};

@@ -2,19 +2,20 @@
 //! Sending the message fails only while the node stops, when the result is no longer needed.
 
 use crate::assist::Exchange;
-use crate::compose::compose_recording;
-use crate::delivery::deliver;
-use crate::delivery_state::{Delivered, DeliveryFailure};
-use crate::disk_store::DiskStore;
-use crate::fetch_segments::fetch_missing_segments;
+use crate::composition::compose::compose_recording;
+use crate::composition::delivery::deliver;
 use crate::message::{EgressEvent, EgressMessage};
-use crate::node_calls::{confirms, latest_status};
-use crate::node_selection::replica_nodes;
+use crate::nodes::calls::{confirms, latest_status};
+use crate::nodes::fetch_segments::fetch_missing_segments;
+use crate::nodes::replication;
+use crate::nodes::selection::replica_nodes;
+use crate::nodes::wire::HasRecording;
 use crate::recording::{Recording, Stage};
 use crate::service::EgressService;
-use crate::shared_store::FirstScan;
-use crate::wire::HasRecording;
-use crate::{replication, shared_store};
+use crate::state::deliveries::{Delivered, DeliveryFailure};
+use crate::store::disk::DiskStore;
+use crate::store::shared;
+use crate::store::shared::FirstScan;
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
 use starling_jobs::policy::CAPTURES;
@@ -43,7 +44,7 @@ impl EgressService {
         let delivery = Arc::clone(&self.delivery);
         let egress = recording.egress.clone();
         tokio::spawn(async move {
-            if let Some(by) = shared_store::claim_composition(&shared, &id).await {
+            if let Some(by) = shared::claim_composition(&shared, &id).await {
                 let _ = myself.cast(EgressMessage::Event(EgressEvent::CompositionClaimed { id, by }));
                 return;
             }
@@ -133,7 +134,7 @@ impl EgressService {
         let shared = Arc::clone(&self.shared);
         let uploads = Arc::clone(uploads);
         tokio::spawn(async move {
-            shared_store::upload_all(&shared, &uploads, &disk_store, incomplete).await;
+            shared::upload_all(&shared, &uploads, &disk_store, incomplete).await;
             uploads.is_uploading.store(false, Ordering::Release);
         });
     }
@@ -163,11 +164,11 @@ impl EgressService {
 
         tokio::spawn(async move {
             shared.objects.loaded().await;
-            let mut found = shared_store::find_recordings(&shared, &ended).await;
+            let mut found = shared::find_recordings(&shared, &ended).await;
             while found.is_none() && *first_scan.borrow() != FirstScan::Complete && !first_scan.is_closed() {
                 first_scan.send_replace(FirstScan::Failed);
                 tokio::time::sleep(FIRST_SCAN_RETRY).await;
-                found = shared_store::find_recordings(&shared, &ended).await;
+                found = shared::find_recordings(&shared, &ended).await;
             }
 
             uploads.is_scanning.store(false, Ordering::Release);
@@ -236,7 +237,7 @@ impl EgressService {
                 Err(error) => tracing::error!(recording = id, %error, "recording not deleted"),
             }
 
-            let is_done = shared_store::delete(&shared, &uploads, &disk_store, &id, is_capture_only).await;
+            let is_done = shared::delete(&shared, &uploads, &disk_store, &id, is_capture_only).await;
             if is_capture_only {
                 let _ = myself.cast(EgressMessage::Event(EgressEvent::CaptureDeleted { id, is_done }));
             }

@@ -1,8 +1,8 @@
 //! Lists of recordings: those in the catalog, and those that the nodes still work on.
 
 use crate::api::{Egress, EgressFilter};
-use crate::node_calls::list_recordings;
-use crate::shared_store::FirstScan;
+use crate::nodes::calls::list_recordings;
+use crate::store::shared::FirstScan;
 use futures_util::future::try_join_all;
 use starling_objects::{EndedRecording, Entry};
 use starling_protocol::livekit as lk;

@@ -1,14 +1,14 @@
 //! Messages to the egress service of a node.
 
 use crate::assist::EarlyProgress;
-use crate::delivery_state::Delivered;
-use crate::disk_store::DiskUsage;
+use crate::composition::progress::RecordingWork;
 use crate::live::StreamUpdate;
-use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
 use crate::recording::{Composed, Recording};
-use crate::shared_store::StoredRecording;
-use crate::stored_here::StoredHere;
+use crate::state::deliveries::Delivered;
+use crate::state::stored_here::StoredHere;
+use crate::store::disk::DiskUsage;
+use crate::store::shared::StoredRecording;
 use ractor::{ActorRef, RpcReplyPort};
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;

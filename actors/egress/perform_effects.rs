@@ -3,10 +3,10 @@
 use crate::effect::EgressEffect;
 use crate::live::{Link, StreamUpdate, finish_everywhere, stop_everywhere};
 use crate::message::{EgressEvent, EgressMessage};
+use crate::nodes::wire::{Compose, CompositionResult, StoreLog, TakeOver};
 use crate::recorder::{LogTarget, RecorderActor, RecorderArguments, RecorderMessage};
 use crate::recording::Recording;
 use crate::service::{EgressService, Recorder, now_ns};
-use crate::wire::{Compose, CompositionResult, StoreLog, TakeOver};
 use ractor::{Actor, ActorRef};
 use starling_cluster::member::MemberId;
 use starling_media::id::RoomKey;

@@ -1,8 +1,8 @@
 //! State of one recording on this node.
 
 use crate::assist::EarlyWork;
-use crate::delivery_state::Delivery;
 use crate::live::is_stream_only;
+use crate::state::deliveries::Delivery;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 use starling_cluster::member::MemberId;

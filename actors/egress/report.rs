@@ -43,7 +43,7 @@ pub fn reported(mut info: lk::EgressInfo) -> lk::EgressInfo {
 mod tests {
     use super::*;
     use crate::state::EgressState;
-    use crate::tests::{ROOM, S, composed, info};
+    use crate::state::tests::{ROOM, S, composed, info};
 
     /// A recording that was requested at 1 s.
     fn requested() -> EgressState {

@@ -2,13 +2,13 @@
 
 use crate::assist::Assistant;
 use crate::config::{CaptureLimits, CompositionConfig, DeliveryConfig, Retention};
-use crate::disk_store::DiskStore;
 use crate::live::Composer;
 use crate::recorder::RecorderMessage;
-use crate::shared_store::{FirstScan, UploadedRecordings};
 use crate::speech::sessions::CaptionSessions;
 use crate::speech::wanted::Wanted;
 use crate::state::EgressState;
+use crate::store::disk::DiskStore;
+use crate::store::shared::{FirstScan, UploadedRecordings};
 use ractor::{ActorRef, RpcReplyPort};
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;

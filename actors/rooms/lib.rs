@@ -13,12 +13,12 @@ mod node_context;
 mod participant;
 mod peers;
 mod placement;
-#[cfg(test)]
-mod released_tests;
 mod room;
 mod routes;
 mod session;
 mod supervisor;
+#[cfg(test)]
+mod tests;
 
 pub use actors::RoomActors;
 pub use continuity::migration::session_migration::DETACHED_MAX;

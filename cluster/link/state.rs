@@ -358,3 +358,6 @@ impl Phase {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

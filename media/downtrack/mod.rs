@@ -10,8 +10,6 @@ mod numbering;
 mod opening;
 mod packetize;
 mod peer_sender;
-#[cfg(test)]
-mod property_tests;
 mod redundancy;
 mod report;
 mod retransmission_limiter;

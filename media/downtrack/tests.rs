@@ -1,5 +1,7 @@
 //! Tests of one subscription: start, stop, layer filtering, reports, export and import.
 
+mod properties;
+
 use super::testing::{RecordingSink, TestPeerSender, audio, peer_sender, read, section, start};
 use super::*;
 use crate::codec::{Codec, Kind};

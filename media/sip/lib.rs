@@ -12,13 +12,9 @@ mod crypto;
 mod dialog;
 pub mod digest;
 pub mod fuzz;
-#[cfg(test)]
-mod habit_tests;
 mod message;
 mod negotiation;
 mod registration;
-#[cfg(test)]
-mod registration_tests;
 mod sdp;
 #[cfg(test)]
 mod tests;

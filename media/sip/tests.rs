@@ -1,5 +1,8 @@
 //! Two user agents in virtual time, and single messages.
 
+mod habits;
+mod registration;
+
 use crate::digest::Credentials;
 use crate::fuzz::dialog;
 use crate::*;

@@ -402,5 +402,4 @@ fn udp_remote(path: Path) -> Option<SocketAddr> {
 }
 
 #[cfg(test)]
-#[path = "ice_test.rs"]
 mod tests;

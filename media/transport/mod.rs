@@ -488,16 +488,9 @@ fn srtp_keys(secrets: &dtls_record::Secrets, profile: SrtpProfile) -> Option<(Ke
 }
 
 #[cfg(test)]
-mod continuation_test;
-#[cfg(test)]
-mod export_test;
-#[cfg(test)]
-mod replaced_server_test;
-#[cfg(test)]
-mod session_test;
-#[cfg(test)]
-mod takeover_test;
-#[cfg(test)]
 mod test_client;
 #[cfg(test)]
 pub(crate) mod testing;
+
+#[cfg(test)]
+mod tests;

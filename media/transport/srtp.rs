@@ -296,5 +296,4 @@ fn estimate_index(highest: Option<u64>, sequence: u16) -> Option<u64> {
 }
 
 #[cfg(test)]
-#[path = "srtp_test.rs"]
 mod tests;

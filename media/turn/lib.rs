@@ -11,7 +11,7 @@ mod peers;
 mod server;
 mod session;
 #[cfg(test)]
-mod session_tests;
+mod tests;
 
 pub use credentials::Credentials;
 pub use datagrams::{ClientPath, SendToClient};

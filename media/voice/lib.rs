@@ -8,16 +8,12 @@
 mod codec;
 pub mod fuzz;
 mod key_events;
-#[cfg(test)]
-mod key_tests;
 mod key_tones;
 mod keypad;
 mod line;
 mod mixer;
 mod playout;
 mod prompts;
-#[cfg(test)]
-mod source_tests;
 mod sources;
 #[cfg(test)]
 mod tests;

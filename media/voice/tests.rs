@@ -1,5 +1,8 @@
 //! Tones through lines, jitter buffers and the mixer.
 
+mod keys;
+mod sources;
+
 use crate::fuzz::{PHONE, line};
 use crate::keypad::tone;
 use crate::playout::Playout;

@@ -316,5 +316,4 @@ impl<'de> Deserialize<'de> for ConfiguredCapacity {
 }
 
 #[cfg(test)]
-#[path = "cluster_tests.rs"]
 mod tests;

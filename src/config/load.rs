@@ -282,5 +282,4 @@ fn overlay(below: &mut Section, above: Section) {
 }
 
 #[cfg(test)]
-#[path = "load_tests.rs"]
 mod tests;

@@ -10,8 +10,6 @@ mod data_dir;
 pub mod duration;
 mod egress;
 mod error;
-#[cfg(test)]
-mod example_tests;
 pub(crate) mod fingerprints;
 mod ingress;
 mod integrations;
@@ -418,6 +416,8 @@ fn is_path_prefix(prefix: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    mod example;
+
     use super::*;
     use starling_protocol::keys::Secret;
 

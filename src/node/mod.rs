@@ -171,20 +171,8 @@ impl Node {
         }
         rooms.settings.send_replace(fingerprints(&config));
 
-        let context = Arc::clone(rooms.context());
-        let webhooks = Arc::clone(&rooms.context().webhooks);
-        let report = Box::new(move |room, id: &str, url: &str| context.webhook_delivered(room, id, url));
         let client = GuardedClient::new(state.allowed_addresses.clone());
-        let preset_urls = crate::rooms::preset_webhook_urls(&config);
-
-        let webhook = WebhookSender::start(
-            config.webhook.clone(),
-            preset_urls,
-            state.keys.clone(),
-            client.clone(),
-            webhooks,
-            report,
-        );
+        let webhook = start_webhooks(&config, &state, &rooms, client.clone());
 
         state.start_bigbluebutton(rooms.clone(), client, cluster.isolation_at_start(), &mut routes, &mut meeting_tasks);
 
@@ -378,6 +366,14 @@ impl Node {
         self.turn_tasks.shutdown().await;
         tracing::info!(node = %self.metadata.member, "node stopped");
     }
+}
+
+fn start_webhooks(config: &Config, state: &HttpState, rooms: &Rooms, client: GuardedClient) -> Arc<WebhookSender> {
+    let context = Arc::clone(rooms.context());
+    let webhooks = Arc::clone(&context.webhooks);
+    let report = Box::new(move |room, id: &str, url: &str| context.webhook_delivered(room, id, url));
+    let preset_urls = crate::rooms::preset_webhook_urls(config);
+    WebhookSender::start(config.webhook.clone(), preset_urls, state.keys.clone(), client, webhooks, report)
 }
 
 /// The drain before the node stops.

@@ -2,11 +2,11 @@
 
 use crate::assist::AssistCall;
 use crate::assist::job::{Job, Wanted, divisible_composition};
-use crate::cores::Cores;
-use crate::disk_store::DiskStore;
-use crate::node_calls::call_node;
+use crate::composition::cores::Cores;
+use crate::nodes::calls::call_node;
+use crate::nodes::wire::{Assist, AssistAnswer, FilePart};
 use crate::recording::final_status;
-use crate::wire::{Assist, AssistAnswer, FilePart};
+use crate::store::disk::DiskStore;
 use parking_lot::Mutex;
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;

@@ -35,7 +35,7 @@ impl EarlyWork {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::member;
+    use crate::state::tests::member;
 
     #[test]
     fn assistant_changes_only_if_it_refuses_leaves_or_falls_behind() {

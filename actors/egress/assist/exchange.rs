@@ -3,9 +3,9 @@
 use crate::assist::assistant::possible_assistants;
 use crate::assist::job::divisible_composition;
 use crate::assist::{AssistCall, Assistant, Candidate, candidates};
-use crate::cores::Rank;
-use crate::fetch_segments::fetch_file;
-use crate::wire::AssistAnswer;
+use crate::composition::cores::Rank;
+use crate::nodes::fetch_segments::fetch_file;
+use crate::nodes::wire::AssistAnswer;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use starling_cluster::member::MemberId;
@@ -207,7 +207,7 @@ impl Resources for Exchange {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::member;
+    use crate::state::tests::member;
 
     #[test]
     fn idle_nodes_get_the_last_parts_and_those_of_a_lost_one() {

@@ -2,8 +2,8 @@
 
 use crate::assist::assistant::possible_assistants;
 use crate::assist::{Assistant, EarlyProgress};
-use crate::cores::Rank;
-use crate::fetch_segments::{fetch_missing_segments, fetch_segments_of, link_segments};
+use crate::composition::cores::Rank;
+use crate::nodes::fetch_segments::{fetch_missing_segments, fetch_segments_of, link_segments};
 use parking_lot::Mutex;
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;

@@ -17,7 +17,7 @@ pub(crate) use assistant::Assistant;
 pub(crate) use early_work::EarlyWork;
 pub(crate) use exchange::Exchange;
 
-use crate::cores::has_idle_core;
+use crate::composition::cores::has_idle_core;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_jobs::Reach;

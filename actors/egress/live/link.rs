@@ -3,8 +3,8 @@
 use super::composing_node::{Composer, FINISH_MAX};
 use super::{FeedBuffer, StreamUpdate};
 use crate::message::{EgressEvent, EgressMessage};
+use crate::nodes::wire::Stream;
 use crate::recorder::RecorderMessage;
-use crate::wire::Stream;
 use parking_lot::Mutex;
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;

@@ -253,7 +253,7 @@ fn output_updated(egress: &mut lk::EgressInfo, url: &StreamUrl, status: &OutputS
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::{ROOM, S, drive, info, member, reach};
+    use crate::state::tests::{ROOM, S, drive, info, member, reach};
 
     /// An egress that is live at these URLs.
     fn live(urls: &[&str]) -> lk::EgressInfo {

@@ -1,7 +1,7 @@
 //! A recorder's log, in a folder of this node or on another node.
 
-use crate::node_calls::confirms;
-use crate::wire::{AppendFile, PART_BYTES_MAX};
+use crate::nodes::calls::confirms;
+use crate::nodes::wire::{AppendFile, PART_BYTES_MAX};
 use starling_cluster::member::MemberId;
 use starling_recording::log::{Epoch, LogFolder, LogWriter, SegmentName, Step};
 use starling_rooms::NodeContext;

@@ -2,7 +2,7 @@
 
 use super::endpoint::Endpoint;
 use super::sound::{Sound, spooled};
-use crate::fetch_segments::{fetch_missing_segments, link_segments};
+use crate::nodes::fetch_segments::{fetch_missing_segments, link_segments};
 use futures_util::{StreamExt, stream};
 use starling_backoff::Backoff;
 use starling_objects::Objects;

@@ -3,10 +3,10 @@
 
 use super::endpoint::Endpoint;
 use super::job;
-use crate::disk_store::DiskStore;
 use crate::live::transcoders;
-use crate::node_calls::confirms;
-use crate::wire::IsTranscribing;
+use crate::nodes::calls::confirms;
+use crate::nodes::wire::IsTranscribing;
+use crate::store::disk::DiskStore;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use parking_lot::Mutex;

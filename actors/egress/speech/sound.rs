@@ -1,6 +1,6 @@
 //! Finds the speech in the log of a recording, and writes it to a spool file. Blocks its thread.
 
-use crate::gaps::described;
+use crate::composition::gaps::described;
 use starling_protocol::livekit as lk;
 use starling_recording::Source;
 use starling_recording::manifest::{Gap, Manifest, Span, Track};

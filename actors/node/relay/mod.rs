@@ -12,8 +12,6 @@ pub(crate) mod host_failover;
 pub(crate) mod isolation;
 pub(crate) mod join_route;
 pub(crate) mod pump;
-#[cfg(test)]
-mod released_tests;
 pub(crate) mod retry_queue;
 pub(crate) mod room_call;
 pub(crate) mod serve;

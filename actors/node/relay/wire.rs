@@ -1,5 +1,5 @@
 //! Messages between signal node and host. Encoding: one byte of version, then MessagePack with field names. Names in
-//! `serde(rename)`, here and in the types of the fields, are those of released versions (`released_tests.rs`).
+//! `serde(rename)`, here and in the types of the fields, are those of released versions (`tests/released.rs`).
 
 use crate::relay::wire_join::WireJoin;
 use serde::{Deserialize, Serialize};

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod fake_cluster;
+mod released;
 mod resume;
 mod webhooks;
 mod worker_assignment;

@@ -185,5 +185,4 @@ pub(crate) fn unix_time() -> Duration {
 }
 
 #[cfg(test)]
-#[path = "files_tests.rs"]
 mod tests;

@@ -39,7 +39,7 @@ struct Window {
 impl Window {
     /// Start and end as Unix times.
     fn times(&self) -> Result<(Duration, Duration), InfoError> {
-        let time = |text: &str| text.parse().ok().map(unix_time);
+        let time = |text: &str| text.parse().ok().map(since_epoch);
         time(&self.start).zip(time(&self.end)).filter(|(start, end)| start <= end).ok_or(InfoError::Window)
     }
 }
@@ -103,11 +103,11 @@ async fn json<T: DeserializeOwned>(response: Response) -> Result<T, InfoError> {
 
 /// The value of `Retry-After`, which has seconds or a date (RFC 9110 §10.2.3).
 fn pause(value: &str, now: Duration) -> Option<Duration> {
-    let until_date = || Some(unix_time(DateTimeParser::new().parse_timestamp(value).ok()?).saturating_sub(now));
+    let until_date = || Some(since_epoch(DateTimeParser::new().parse_timestamp(value).ok()?).saturating_sub(now));
     value.parse().ok().map(Duration::from_secs).or_else(until_date)
 }
 
-fn unix_time(time: Timestamp) -> Duration {
+fn since_epoch(time: Timestamp) -> Duration {
     Duration::from_secs(time.as_second().try_into().unwrap_or(0))
 }
 

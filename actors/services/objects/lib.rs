@@ -31,8 +31,6 @@ mod plan;
 mod quota;
 mod reads;
 mod recordings;
-#[cfg(test)]
-mod released_tests;
 mod repair;
 mod report_json;
 mod reports;

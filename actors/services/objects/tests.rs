@@ -1,5 +1,7 @@
 //! Tests of the catalog and of the decisions about copies. `chaos/disks` runs the rest.
 
+mod released;
+
 use crate::catalog::{Catalog, EXPIRED_REPORTS_MAX};
 use crate::entry::{Content, CopyState, Description, Entry, Person};
 use crate::keys::{Kind, id_of, recording_key, report_key, room_folder};

@@ -346,5 +346,4 @@ impl Table for RevocationState {
 }
 
 #[cfg(test)]
-#[path = "state_tests.rs"]
 mod tests;

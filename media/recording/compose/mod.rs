@@ -160,10 +160,4 @@ pub const fn settled_us(until_us: i64) -> i64 {
 }
 
 #[cfg(test)]
-mod part_tests;
-#[cfg(test)]
-mod picture_tests;
-#[cfg(test)]
 mod tests;
-#[cfg(test)]
-mod version_tests;

@@ -1,5 +1,9 @@
 //! End-to-end tests from packets to composed videos with real codecs. Simultaneous flashes and beeps must stay simultaneous.
 
+mod parts;
+mod pictures;
+mod versions;
+
 use super::*;
 use crate::codec::Codec;
 use crate::log::Event;

@@ -6,6 +6,7 @@ use super::findings::{Certificate, Clock, Domain, Facts, Place, Port, Server};
 use super::tls_client::{self, TlsError};
 use axum::http::Uri;
 use futures_util::future::join_all;
+use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimeParser;
 use starling::config::{Config, PortRange};
 use starling::{bucket_error, default_address, machine_addresses};
@@ -253,14 +254,7 @@ async fn clock(config: &Config) -> Option<Clock> {
     };
 
     let host = url.parse::<Uri>().ok().and_then(|uri| Some(uri.host()?.to_owned())).unwrap_or_else(|| url.clone());
-    let ahead_s = match date(&url).await {
-        Ok(date) => {
-            let seconds = |time: SystemTime| time.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
-            Ok(i64::try_from(seconds(date)).unwrap_or(i64::MAX)
-                - i64::try_from(seconds(SystemTime::now())).unwrap_or(0))
-        }
-        Err(error) => Err(error),
-    };
+    let ahead_s = date(&url).await.map(|date| date.as_second() - starling::http::clock::now_s());
     Some(Clock { host, ahead_s })
 }
 
@@ -274,9 +268,9 @@ fn cause(error: &dyn std::error::Error) -> String {
 }
 
 /// The `Date` header of a response.
-async fn date(url: &str) -> Result<SystemTime, String> {
+async fn date(url: &str) -> Result<Timestamp, String> {
     let client = starling_http_client::http_client().timeout(ANSWER_TIMEOUT).build().map_err(|error| cause(&error))?;
     let response = client.head(url).send().await.map_err(|error| cause(&error))?;
     let date = response.headers().get("date").and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
-    date.map(SystemTime::from).ok_or_else(|| "its answer has no date".to_owned())
+    date.ok_or_else(|| "its answer has no date".to_owned())
 }

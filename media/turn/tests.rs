@@ -1,0 +1,3 @@
+//! Tests of the relay as a whole.
+
+mod session;
