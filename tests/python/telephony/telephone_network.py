@@ -9,7 +9,7 @@ from pathlib import Path
 
 from harness.cluster import Cluster, admin, post, until
 from harness.netns import Namespaces, run
-from harness.node import admin_token, claims, sign
+from harness.node import BINARY, admin_token, claims, sign
 from harness.process import Process
 from harness.programs import need
 from harness.sdk_client import serve
@@ -26,7 +26,14 @@ class TelephoneNetwork(contextlib.ExitStack):
     Each of `exchanges` is called with the network, and starts a server of the provider."""
 
     def __init__(
-        self, nodes: int = 1, account: dict | None = None, args: tuple = (), dns: tuple = (), exchanges: tuple = (Kamailio,), **settings
+        self,
+        nodes: int = 1,
+        account: dict | None = None,
+        args: tuple = (),
+        dns: tuple = (),
+        exchanges: tuple = (Kamailio,),
+        binary: str | Path = BINARY,
+        **settings,
     ) -> None:
         super().__init__()
         self.spaces, self.ports = Namespaces(nodes + 2, "startel", "10.68.0"), count(5070, 10)
@@ -54,7 +61,7 @@ class TelephoneNetwork(contextlib.ExitStack):
             }
             (self.folder / "node.yaml").write_text(json.dumps(settings))
             for number in range(nodes):
-                self.start(number)
+                self.start(number, binary=binary)
             self.cluster.await_all()
             if provider["register"]:
                 self.await_account()
@@ -85,10 +92,10 @@ class TelephoneNetwork(contextlib.ExitStack):
                 print(f"--- {log.name}", *lines[-40:], sep="\n")
         return super().__exit__(failure, *rest)
 
-    def start(self, number: int, *more: str):
+    def start(self, number: int, *more: str, binary: str | Path = BINARY):
         ip = self.spaces.addresses[number]
         flags = ("--config", str(self.folder / "node.yaml"), "--bind", ip, "--node-ip", ip, "--cluster-port", "7946", "--advertise", f"{ip}:7946")
-        node = self.cluster.start(f"node{number}", *flags, *more, prefix=(*self.spaces.prefix(number), *self.with_resolver))
+        node = self.cluster.start(f"node{number}", *flags, *more, prefix=(*self.spaces.prefix(number), *self.with_resolver), binary=binary)
         node.ip, node.number = ip, number
         return node
 
