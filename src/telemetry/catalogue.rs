@@ -433,7 +433,12 @@ pub const METRICS: &[Metric] = &[
         &[],
         "Connections to the destinations of live streams that have failed",
     ),
-    ("starling_relay_messages_dropped_total", Counter, &["reason"], "Messages from other nodes that were ignored or rejected"),
+    (
+        "starling_relay_messages_dropped_total",
+        Counter,
+        &["reason"],
+        "Messages from other nodes that were ignored or rejected",
+    ),
     (
         "starling_relay_resumes_sent_total",
         Counter,

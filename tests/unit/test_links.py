@@ -62,9 +62,9 @@ def test_readme_shows_a_small_animation() -> None:
 
 def test_formats_lists_every_topic_between_nodes():
     sources = "".join(path.read_text() for folder in ("actors", "src") for path in (ROOT / folder).rglob("*.rs"))
-    topics = re.findall(r"const \w+: Topic = Topic\(0x(\w{4})\)", sources)
+    topics = set(re.findall(r"const \w+: (?:Topic|Service) =\s[^;]*Topic\(0x(\w{4})\)", sources))
     tables = Page.read("docs/design/formats.md").tables["between-nodes"]
-    assert sorted(topics) == [row[0][:4] for row in tables[1][1:]]
+    assert sorted(topics) == [topic for row in tables[1][1:] for topic in re.findall(r"\b\d[0-9a-f]{3}\b", row[0])]
 
 
 @pytest.mark.parametrize(

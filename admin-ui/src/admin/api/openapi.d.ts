@@ -1169,7 +1169,7 @@ export interface components {
         };
         /** @description Progress of a drain. */
         DrainBody: {
-            /** @description Chat files, reports and recordings that may exist only on this node; `null` until they are counted, and from older nodes. */
+            /** @description Chat files, reports and recordings that may exist only on this node; `null` until they are counted. */
             data_left?: number | null;
             /** @description The same as a sentence with the reason; `null` if there are none. */
             data_why?: string | null;
@@ -1179,8 +1179,8 @@ export interface components {
             /** @description Some of the remaining rooms, with the reason why they have not moved. */
             rooms: components["schemas"]["LeftBody"][];
             rooms_left: number;
-            /** @description Whether `starling autoscale` has started the drain, and the node is not stopping yet; `null` from older nodes. */
-            scale_in?: boolean | null;
+            /** @description Whether `starling autoscale` has started the drain, and the node is not stopping yet. */
+            scale_in: boolean;
             /** @description `serving`, `moving`, `late`, `drained`, `away`. */
             stage: string;
             /** @description RTMP, WHIP and WHEP sessions that would end with this node. */
@@ -1439,7 +1439,7 @@ export interface components {
             cpu_millicores: number;
             /**
              * Format: int32
-             * @description Outgoing media, kilobits per second; 0 from nodes of earlier versions.
+             * @description Outgoing media, kilobits per second.
              */
             egress_kbps: number;
             /**
@@ -2004,7 +2004,7 @@ export interface components {
             waiting: number;
             /**
              * Format: int32
-             * @description Estimated minutes of one core that the waiting and running compositions still need. 0 from nodes of earlier versions.
+             * @description Estimated minutes of one core that the waiting and running compositions still need.
              */
             work_minutes: number;
         };
@@ -2183,7 +2183,7 @@ export interface components {
             differing: {
                 [key: string]: string[][];
             };
-            /** @description Nodes that did not answer, or whose version cannot. */
+            /** @description Nodes that did not answer. */
             missing: string[];
         };
         /** @description A node with a SIP port. */
