@@ -434,7 +434,9 @@ fn every_file_says_what_it_is() {
 
 #[test]
 fn unit_tests_are_in_their_file_or_in_a_module_named_tests() {
-    for file in CRATE_FOLDERS.into_iter().flat_map(rust_files) {
+    // These write checked-in files, and test that those are up to date.
+    let is_generator = |file: &PathBuf| file.ends_with("typescript.rs") || file.ends_with("public_names.rs");
+    for file in CRATE_FOLDERS.into_iter().flat_map(rust_files).filter(|file| !is_generator(file)) {
         let text = fs::read_to_string(&file).unwrap();
         let has_inline_module =
             text.contains("#[cfg(test)]\nmod tests {") || text.contains("#[cfg(test)]\npub(crate) mod tests {");

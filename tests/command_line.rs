@@ -122,7 +122,7 @@ fn check_warns_if_recordings_cannot_be_composed() {
     let file = folder.file("node.yaml", format!("keys: {{key: '{SECRET}'}}\ndata_dir: {data}\n"));
     let (is_accepted, output) = starling(&["config", "check", &file], &[]);
     assert!(is_accepted && output.starts_with("warning: roles: this node composes no recordings"), "{output}");
-    folder.file("ffmpeg", "");
+    std::os::unix::fs::symlink("/bin/true", folder.0.join("ffmpeg")).unwrap();
     let (is_accepted, output) = starling(&["config", "check", &file], &[("PATH", &folder.0.display().to_string())]);
     assert!(is_accepted && !output.contains("warning"), "{output}");
 }

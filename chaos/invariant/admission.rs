@@ -23,7 +23,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use crate::bot::BotEvent;
-    use crate::invariant::sample::assert_detected_by;
+    use crate::invariant::tests::assert_detected_by;
 
     #[test]
     fn a_refusal_without_retry_after_is_detected() {

@@ -29,7 +29,7 @@ fn may_be_absent(history: &History, answer: &MissingAnswer) -> bool {
 mod tests {
     use super::*;
     use crate::history::FaultClass;
-    use crate::invariant::sample::{assert_detected_by, fault, valid_history};
+    use crate::invariant::tests::{assert_detected_by, fault, valid_history};
 
     fn miss_ada(history: &mut History) {
         let identity = "ada".into();

@@ -125,7 +125,7 @@ fn has_left(log: &BotLog, by_ms: u64) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariant::sample::{assert_detected_by, fault, valid_history};
+    use crate::invariant::tests::{assert_detected_by, fault, valid_history};
 
     fn lose(history: &mut History) {
         let received = history.bot_logs[0].received_chat.get_mut("bob").expect("messages of bob");

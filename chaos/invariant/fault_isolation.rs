@@ -13,7 +13,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use crate::history::ProcessExit;
-    use crate::invariant::sample::assert_detected_by;
+    use crate::invariant::tests::assert_detected_by;
 
     #[test]
     fn a_node_that_ends_after_the_crash_of_another_is_detected() {

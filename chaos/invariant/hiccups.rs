@@ -89,7 +89,7 @@ fn excess_ms(history: &History, gap: &Gap) -> u64 {
 mod tests {
     use super::*;
     use crate::bot::ReceivedTrack;
-    use crate::invariant::sample::{assert_detected_by, fault, valid_history};
+    use crate::invariant::tests::{assert_detected_by, fault, valid_history};
 
     /// Replaces the faults by a hiccup of 600 ms, in which the first bot misses the second for `gap_ms`.
     fn add_hiccup(history: &mut History, gap_ms: u64) {

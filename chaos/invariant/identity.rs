@@ -56,7 +56,7 @@ fn wrong_sids(history: &History) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::history::FaultClass;
-    use crate::invariant::sample::{assert_detected_by, fault, valid_history};
+    use crate::invariant::tests::{assert_detected_by, fault, valid_history};
 
     fn rejoin(history: &mut History) {
         let joined = BotEvent::Joined { sid: "PA_2".into(), room_sid: "RM_1".into(), node: "n3".into(), took_ms: 9 };

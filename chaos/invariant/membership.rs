@@ -43,7 +43,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use crate::history::{FaultClass, NodeEvent};
-    use crate::invariant::sample::{assert_detected_by, fault};
+    use crate::invariant::tests::{assert_detected_by, fault};
 
     #[test]
     fn a_running_node_reported_as_dead_is_detected() {

@@ -144,7 +144,7 @@ pub fn judge(history: &History) -> Vec<Verdict> {
 }
 
 #[cfg(test)]
-mod sample {
+mod tests {
     //! A valid history, into which tests put violations.
 
     use crate::bot::{BotEvent, BotLog, Message};

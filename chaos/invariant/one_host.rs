@@ -46,7 +46,7 @@ fn disagreements(last: &[ClusterReport]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use crate::invariant::sample::assert_detected_by;
+    use crate::invariant::tests::assert_detected_by;
 
     #[test]
     fn two_hosts_in_the_same_epoch_are_detected() {

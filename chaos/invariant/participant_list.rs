@@ -39,7 +39,7 @@ fn listed_participants(room: &crate::history::RoomReport) -> Vec<(&String, &Stri
 
 #[cfg(test)]
 mod tests {
-    use crate::invariant::sample::assert_detected_by;
+    use crate::invariant::tests::assert_detected_by;
 
     #[test]
     fn a_listed_participant_that_is_gone_is_detected() {

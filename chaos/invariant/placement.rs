@@ -38,7 +38,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use crate::history::{FaultClass, NodeEvent};
-    use crate::invariant::sample::{assert_detected_by, fault};
+    use crate::invariant::tests::{assert_detected_by, fault};
 
     #[test]
     fn a_room_placed_on_a_draining_node_is_detected() {

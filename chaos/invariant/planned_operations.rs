@@ -45,7 +45,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::bot::{Gap, ReceivedTrack};
-    use crate::invariant::sample::{assert_detected_by, fault};
+    use crate::invariant::tests::{assert_detected_by, fault};
 
     #[test]
     fn a_participant_disconnected_by_a_drain_is_detected() {

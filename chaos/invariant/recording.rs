@@ -48,7 +48,7 @@ fn cost_ms(fault: &InjectedFault) -> u64 {
 #[cfg(test)]
 mod tests {
     use crate::history::RecordedPeriods;
-    use crate::invariant::sample::assert_detected_by;
+    use crate::invariant::tests::assert_detected_by;
 
     fn spoil(periods: &'static [(u64, u64)]) {
         assert_detected_by("recording", |history| {

@@ -54,7 +54,7 @@ fn silence(history: &History, fault: &InjectedFault, excluded: &[&BotLog]) -> u6
 #[cfg(test)]
 mod tests {
     use crate::bot::{BotEvent, Gap, ReceivedTrack};
-    use crate::invariant::sample::{assert_detected_by, valid_history};
+    use crate::invariant::tests::{assert_detected_by, valid_history};
 
     #[test]
     fn a_long_silence_after_a_crash_is_detected() {

@@ -31,7 +31,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use crate::history::NodeEvent;
-    use crate::invariant::sample::assert_detected_by;
+    use crate::invariant::tests::assert_detected_by;
 
     #[test]
     fn a_wrong_number_of_participants_is_detected() {

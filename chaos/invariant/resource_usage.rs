@@ -54,7 +54,7 @@ fn leaks(node: &str, before: ResourceUsage, after: ResourceUsage) -> impl Iterat
 mod tests {
     use super::*;
     use crate::bot::BotLog;
-    use crate::invariant::sample::{assert_detected_by, valid_history};
+    use crate::invariant::tests::{assert_detected_by, valid_history};
 
     #[test]
     fn growing_memory_is_detected() {

@@ -45,7 +45,7 @@ fn first_signal_loss(log: &BotLog, from_ms: u64, until_ms: u64) -> Option<(u64, 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariant::sample::{assert_detected_by, fault};
+    use crate::invariant::tests::{assert_detected_by, fault};
 
     #[test]
     fn a_lost_websocket_during_a_restart_is_detected() {

@@ -15,7 +15,7 @@ mod probe_schedule;
 mod queue_delay;
 mod queue_monitor;
 #[cfg(test)]
-mod simulation;
+mod tests;
 mod trendline;
 
 pub use estimator::{BandwidthEstimator, ESTIMATE_MAX_BPS, ESTIMATE_MIN_BPS, ESTIMATE_START_BPS};

@@ -97,7 +97,7 @@ impl Window {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use super::*;
 
     /// Parts of half a second, with a key frame every two.

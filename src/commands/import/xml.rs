@@ -2,9 +2,11 @@
 
 use super::folders::at;
 use crate::commands::error::AnyError;
+use crate::commands::output::with_causes;
 use quick_xml::Reader;
 use quick_xml::escape::resolve_predefined_entity;
 use quick_xml::events::{BytesRef, BytesStart, Event};
+use starling_protocol::text_file::EncodingError;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::BufReader;
@@ -53,7 +55,7 @@ fn read_elements(path: &Path, mut visit: impl FnMut(Element)) -> Result<(), AnyE
     let mut open: Vec<Element> = Vec::new();
     loop {
         buffer.clear();
-        let text = match reader.read_event_into(&mut buffer)? {
+        let text = match reader.read_event_into(&mut buffer).map_err(explain)? {
             Event::Start(_) if open.len() == DEPTH_MAX => return Err(format!("more than {DEPTH_MAX} levels").into()),
             Event::Start(start) => {
                 open.push(element(open.last(), &start)?);
@@ -75,6 +77,13 @@ fn read_elements(path: &Path, mut visit: impl FnMut(Element)) -> Result<(), AnyE
         if let Some(element) = open.last_mut().filter(|it| !it.text.is_empty() || !text.trim().is_empty()) {
             element.text.push_str(&text);
         }
+    }
+}
+
+fn explain(error: quick_xml::Error) -> AnyError {
+    match error {
+        quick_xml::Error::Encoding(_) => EncodingError::NotText.into(),
+        other => with_causes(&other).into(),
     }
 }
 
