@@ -8,8 +8,10 @@ from types import SimpleNamespace
 @contextlib.asynccontextmanager
 async def proxy(node, path: str):
     """Forwards connections to a node. `connections` has those whose request begins with `path`, so that a test can close them.
-    On new connections, what follows the request's head waits for `hold_s` seconds. Requests that contain `refused` are cut."""
-    state = SimpleNamespace(connections=[], hold_s=0, refused=None)
+    On new connections, what follows the request's head waits for `hold_s` seconds. Requests that contain `refused` are cut.
+    New requests wait while the event `is_open` is clear."""
+    state = SimpleNamespace(connections=[], hold_s=0, refused=None, is_open=asyncio.Event())
+    state.is_open.set()
 
     async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, hold_s: float = 0) -> None:
         await asyncio.sleep(hold_s)
@@ -24,6 +26,7 @@ async def proxy(node, path: str):
             writer.close()
             return
 
+        await state.is_open.wait()
         if state.refused and state.refused in request:
             writer.close()
             return

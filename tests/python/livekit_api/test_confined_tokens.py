@@ -60,7 +60,8 @@ async def test_a_mute_during_an_outage_holds(node, way):
         sid = await guest.publish_audio()
         await until("the host hears the guest", lambda: host.audio.get("guest", {}).get("audible"))
 
-        line.refused = b"GET"
+        # The SDK would join again after one refused resume.
+        line.is_open.clear()
         for connection in line.connections:
             connection.close()
         request = {"room": "class", "identity": "guest", "track_sid": sid, "muted": True}
@@ -68,6 +69,7 @@ async def test_a_mute_during_an_outage_holds(node, way):
         assert (await asyncio.to_thread(post, node, "/twirp/livekit.RoomService/MutePublishedTrack", access, request))[0] == 200
 
         line.refused = b"reconnect=1" if way == "rejoin" else None
+        line.is_open.set()
         await until("the guest is back", lambda: "reconnected" in guest.events, 60)
         tracks_at = lambda person: list(person.track_publications.values())  # noqa: E731
         await until("the guest's SDK has muted", lambda: [it.muted for it in tracks_at(guest.room.local_participant)] == [True])
