@@ -41,6 +41,7 @@ def test_packet_loss_makes_no_member_dead(ten):
     cluster.await_all()
 
 
+@pytest.mark.timed
 def test_a_partition_heals_within_2_seconds(ten, say):
     cluster, spaces = ten
     names = list(cluster.nodes)
@@ -62,6 +63,7 @@ def test_a_partition_heals_within_2_seconds(ten, say):
     assert took < HEALED_S
 
 
+@pytest.mark.timed
 def test_a_killed_node_is_detected_by_all_within_4_seconds(ten, say):
     cluster, _ = ten
     victim = cluster.nodes["n4"]

@@ -66,6 +66,7 @@ def closed_after(stream: socket.socket, limit: float = 10) -> tuple[float, bytes
         got += part
 
 
+@pytest.mark.timed
 def test_connections_without_the_cluster_key_are_closed_within_3_seconds(two):
     target = port_of(two.nodes["alpha-node"])
     with socket.create_connection(target) as silent:

@@ -103,6 +103,7 @@ async def test_two_participants_meet_through_nodes_that_do_not_host_the_room(thr
         holder.socket.close()
 
 
+@pytest.mark.timed
 def test_a_join_through_the_wrong_node_adds_less_than_30_ms(three, say):
     room, holder = hosted(three, "three")
     took: dict[str, list[float]] = {"three": [], "one": []}
