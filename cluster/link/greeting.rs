@@ -10,6 +10,8 @@ use std::net::SocketAddr;
 /// Range of link protocol versions that this software supports. Version 1 is a session of ractor_cluster, whose pings
 /// cannot be switched off. Version 2 sends the envelopes in plain frames, and lets links rest.
 pub const PROTOCOL: ProtocolRange = ProtocolRange { oldest: 1, newest: 2 };
+/// The versions without ractor_cluster.
+pub(crate) const ONLY_FRAMES: ProtocolRange = ProtocolRange { oldest: 2, ..PROTOCOL };
 
 /// A range of protocol versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,9 +29,9 @@ impl ProtocolRange {
         self.oldest <= other.newest && other.oldest <= self.newest
     }
 
-    /// The versions with which to answer a node that offers these. Only a large cluster needs links that rest.
-    pub(crate) fn for_link(self, is_large_cluster: bool) -> Self {
-        let wanted = if is_large_cluster { PROTOCOL.newest } else { PROTOCOL.oldest };
+    /// The versions with which to answer a node that offers these.
+    pub(crate) fn for_link(self, needs_frames: bool) -> Self {
+        let wanted = if needs_frames { PROTOCOL.newest } else { PROTOCOL.oldest };
         Self { oldest: PROTOCOL.oldest, newest: wanted.min(self.newest).max(self.oldest) }
     }
 

@@ -2,7 +2,7 @@
 
 use crate::clock;
 use crate::key::ClusterKeys;
-use crate::link::greeting::{Greeting, PROTOCOL, Purpose};
+use crate::link::greeting::{Greeting, ProtocolRange, Purpose};
 use crate::link::tls::Tls;
 use crate::member::MemberId;
 use std::net::SocketAddr;
@@ -14,6 +14,7 @@ pub(crate) struct LocalNode {
     pub(crate) cluster: String,
     pub(crate) advertise: SocketAddr,
     pub(crate) version: String,
+    pub(crate) protocol: ProtocolRange,
     pub(crate) keys: ClusterKeys,
     pub(crate) tls: Tls,
 }
@@ -21,7 +22,7 @@ pub(crate) struct LocalNode {
 impl LocalNode {
     pub(crate) fn greeting(&self, purpose: Purpose) -> Greeting {
         Greeting {
-            protocol: PROTOCOL,
+            protocol: self.protocol,
             cluster: self.cluster.clone(),
             member: self.me.clone(),
             address: self.advertise,

@@ -6,7 +6,7 @@ use crate::gateway::{CloseReason, LinkStatus, SessionStream, Sessions, StatusCha
 use crate::limits;
 use crate::link::admission::{self, AdmissionContext};
 use crate::link::closable::{self, Closer};
-use crate::link::greeting::{Answer, Greeting, ProtocolRange, Purpose, Refusal};
+use crate::link::greeting::{Answer, Greeting, ONLY_FRAMES, ProtocolRange, Purpose, Refusal};
 use crate::link::handshake::{self, AuthenticatedStream, HandshakeError};
 use crate::link::listener::IncomingConnection;
 use crate::link::local_node::LocalNode;
@@ -183,8 +183,9 @@ impl LinkManager {
                 tokio::spawn(async move { handshake::send_last(connection, &answer).await });
             }
             (Ok(()), Purpose::Link) => {
+                // Only a large cluster needs links that rest.
                 let is_large = self.table.members().nth(limits::SMALL_CLUSTER_MAX - 1).is_some();
-                let protocol = greeting.protocol.for_link(is_large);
+                let protocol = greeting.protocol.for_link(is_large || self.local.protocol == ONLY_FRAMES);
                 let waiting = Waiting { member: greeting.member, connection, accepted: true, protocol };
                 self.waiting.insert(waiting.connection.link, waiting);
             }

@@ -27,7 +27,7 @@ pub use types::{AdmissionHook, GreetError, LinkConfig, LinkEvent, LinksError, We
 use crate::clock;
 use crate::gateway::Sessions;
 use crate::limits;
-use crate::link::greeting::Answer;
+use crate::link::greeting::{Answer, ONLY_FRAMES};
 use crate::link::handshake::HandshakeError;
 use crate::link::local_node::LocalNode;
 use crate::link::manager::{DesiredLinks, LinkManager, ManagerInputs};
@@ -39,12 +39,12 @@ use crate::view::View;
 use bytes::Bytes;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 
-/// ractor's registries are global: two gateways in one process would receive each other's messages.
-static RUNNING: AtomicBool = AtomicBool::new(false);
+/// Number of nodes in this process whose links run.
+static RUNNING: AtomicUsize = AtomicUsize::new(0);
 
 /// This node's links. Cheap to clone; everything ends with [`Links::stop`] or when the last clone is dropped.
 #[derive(Clone, Debug)]
@@ -56,30 +56,24 @@ pub struct Links {
 }
 
 impl Links {
-    /// Starts the gateway of this process and accepts connections. Only one can run in a process, because ractor's
-    /// registries are global.
+    /// Starts the gateway and accepts connections. Further nodes in the same process offer only plain frames: ractor's
+    /// registries are global, so sessions of ractor_cluster would confuse their gateways.
     ///
     /// # Errors
-    /// [`LinksError`] when the certificate or ractor's actors cannot be created, or links already run in this process.
+    /// [`LinksError`] when the certificate or ractor's actors cannot be created.
     pub async fn start(config: LinkConfig) -> Result<Self, LinksError> {
         let certificate = |error: tls::TlsError| LinksError::Certificate(error.to_string());
         let tls = Tls::new().map_err(certificate)?;
         let closed_port = tls::acceptor_without_certificate().map_err(certificate)?;
-        if RUNNING.swap(true, Ordering::SeqCst) {
-            return Err(LinksError::AlreadyRunning);
-        }
 
         let LinkConfig { me, cluster, advertise, version, keys, listener, handler, events, admit } = config;
         let (status_sender, status_changes) = mpsc::unbounded_channel();
-        let sessions = match Sessions::start(&me, closed_port, handler, status_sender).await {
-            Ok(sessions) => sessions,
-            Err(error) => {
-                RUNNING.store(false, Ordering::SeqCst);
-                return Err(LinksError::Gateway(error.to_string()));
-            }
-        };
+        let sessions = Sessions::start(&me, closed_port, handler, status_sender).await;
+        let sessions = sessions.map_err(|error| LinksError::Gateway(error.to_string()))?;
 
-        let local = Arc::new(LocalNode { me, cluster, advertise, version, keys, tls });
+        let is_first = RUNNING.fetch_add(1, Ordering::SeqCst) == 0;
+        let protocol = if is_first { PROTOCOL } else { ONLY_FRAMES };
+        let local = Arc::new(LocalNode { me, cluster, advertise, version, protocol, keys, tls });
         let (accepted, connections) = mpsc::channel(limits::LINK_COMMANDS_MAX);
         let listening = tokio::spawn(listener::listen(listener, local.tls.clone(), local.keys.clone(), accepted));
         let (desired, desired_receiver) = watch::channel(DesiredLinks::default());
@@ -91,7 +85,7 @@ impl Links {
             listening.abort();
             // The port is free once the listener's task has ended.
             let _ = listening.await;
-            RUNNING.store(false, Ordering::SeqCst);
+            RUNNING.fetch_sub(1, Ordering::SeqCst);
             let _ = ran.send(false);
         });
 

@@ -154,7 +154,4 @@ pub enum LinksError {
     /// ractor's actors or its loopback port cannot be opened.
     #[error("gateway cannot start: {0}")]
     Gateway(String),
-    /// Links already run in this process.
-    #[error("links already run in this process")]
-    AlreadyRunning,
 }
