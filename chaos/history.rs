@@ -192,6 +192,23 @@ pub struct ApiAnswers {
     pub missing: Vec<MissingAnswer>,
 }
 
+/// An event that the receiver of webhooks has accepted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Webhook {
+    /// Time of arrival.
+    pub at_ms: u64,
+    /// Id of the event, which a repetition keeps.
+    pub id: String,
+    /// `room_started`, `participant_joined`, …
+    pub event: String,
+    /// Room name.
+    pub room: String,
+    /// Room sid.
+    pub room_sid: String,
+    /// Participant sid; empty for other events.
+    pub participant_sid: String,
+}
+
 /// History of one run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct History {
@@ -253,6 +270,9 @@ pub struct History {
     /// Answers of the server API.
     #[serde(default)]
     pub api: ApiAnswers,
+    /// Webhooks in the order of their arrival.
+    #[serde(default)]
+    pub webhooks: Vec<Webhook>,
 }
 
 impl History {

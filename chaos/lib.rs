@@ -1,4 +1,4 @@
-//! Chaos tests on real processes: a cluster with bots in its rooms, faults from a seeded plan, and invariants that
+//! Chaos tests: a cluster with bots in its rooms, faults from a seeded plan, and invariants that
 //! judge what bots and nodes reported. Nodes do not link this crate.
 //!
 //! `bot` participants · `testbed` the nodes under test · `fault`, `scenario` and `plan` the faults and their times ·

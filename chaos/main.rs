@@ -5,12 +5,13 @@ mod cameras;
 mod publisher;
 
 use clap::{Args, Parser, Subcommand};
+use starling_chaos::fault::Fault;
 use starling_chaos::invariant::judge;
 use starling_chaos::plan::Size;
 use starling_chaos::report::{Judged, page};
 use starling_chaos::run::{RunOptions, run};
 use starling_chaos::scenario::{SCENARIOS, Scenario};
-use starling_chaos::testbed::{LinkDelay, Namespaces};
+use starling_chaos::testbed::{LinkDelay, Namespaces, RealMachines};
 use std::error::Error;
 use std::io::Read as _;
 use std::path::PathBuf;
@@ -155,7 +156,6 @@ fn play(arguments: &Run) -> Result<ExitCode, Box<dyn Error>> {
     };
 
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-    let binary = std::path::absolute(&arguments.binary)?;
     let mut runs: Vec<Judged> = Vec::new();
     let seeds = (0..arguments.runs).map(|run| arguments.seed.wrapping_add(run));
     for (scenario, seed) in scenarios.into_iter().flat_map(|scenario| seeds.clone().map(move |seed| (scenario, seed))) {
@@ -164,8 +164,18 @@ fn play(arguments: &Run) -> Result<ExitCode, Box<dyn Error>> {
 
         // Files of an earlier run would count for this one.
         let _ = std::fs::remove_dir_all(&folder);
-        let options = RunOptions { scenario, seed, size, slack: arguments.slack, binary: binary.clone(), folder };
-        let history = runtime.block_on(run(&options, |line| println!("{line}")))?;
+        let steps = scenario.plan(seed, size);
+        let mut machines = RealMachines::new(&arguments.binary)?;
+        if size.has_network {
+            machines.add_network(size.nodes)?;
+        }
+        if steps.iter().any(|step| matches!(step.fault, Fault::ClockJump(_))) {
+            machines.add_clocks();
+        }
+
+        let scenario = scenario.name.to_owned();
+        let options = RunOptions { scenario, seed, steps, size, slack: arguments.slack, settings: Vec::new(), folder };
+        let history = runtime.block_on(run(&options, machines, |line| println!("{line}")))?;
         std::fs::write(options.folder.join("history.json"), serde_json::to_vec(&history)?)?;
 
         let verdicts = judge(&history);

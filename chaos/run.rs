@@ -1,11 +1,9 @@
-//! Runs a plan on real processes: all bots join and receive each other, faults are injected and reverted, and the
+//! Runs a plan: all bots join and receive each other, faults are injected and reverted, and the
 //! cluster has to recover. Returns the history for the invariants.
 
-use crate::fault::Fault;
 use crate::history::{ApiAnswers, History, ResourceUsage, UsageChange};
 use crate::plan::{Size, Step, initial_bots, recorded_rooms};
-use crate::scenario::Scenario;
-use crate::testbed::{ApiPoller, Testbed, TestbedError, TestbedOptions};
+use crate::testbed::{ApiPoller, Platform, Testbed, TestbedError, TestbedOptions};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -41,16 +39,18 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 /// Options of a run.
 #[derive(Clone, Debug)]
 pub struct RunOptions {
-    /// The scenario.
-    pub scenario: Scenario,
+    /// Name of the scenario.
+    pub scenario: String,
     /// Seed of the fault plan.
     pub seed: u64,
+    /// The faults.
+    pub steps: Vec<Step>,
     /// Size of the run.
     pub size: Size,
     /// Factor by which time limits are extended on a busy machine.
     pub slack: f64,
-    /// Path of the `starling` binary.
-    pub binary: PathBuf,
+    /// Settings of every node, each as `NAME=VALUE`.
+    pub settings: Vec<String>,
     /// Folder for logs and data.
     pub folder: PathBuf,
 }
@@ -59,16 +59,15 @@ pub struct RunOptions {
 ///
 /// # Errors
 /// [`TestbedError`] if the cluster does not start, or a command or device is not available.
-pub async fn run(options: &RunOptions, print: impl Fn(&str)) -> Result<History, TestbedError> {
-    let RunOptions { scenario, seed, size, slack, binary, folder } = options;
-    let steps = scenario.plan(*seed, *size);
-    let binary = binary.clone();
-    let folder = folder.clone();
-    let has_clocks = steps.iter().any(|step| matches!(step.fault, Fault::ClockJump(_)));
-    let nodes = size.nodes;
-    let has_network = size.has_network;
-    let settings = Vec::new();
-    let mut testbed = Testbed::open(TestbedOptions { binary, folder, nodes, has_network, has_clocks, settings })?;
+pub async fn run(
+    options: &RunOptions,
+    platform: impl Platform + 'static,
+    print: impl Fn(&str),
+) -> Result<History, TestbedError> {
+    let RunOptions { scenario, seed, steps, size, slack, settings, folder } = options;
+    let options = TestbedOptions { folder: folder.clone(), nodes: size.nodes, settings: settings.clone() };
+    let mut testbed = Testbed::open(options, platform)?;
+    let webhooks = testbed.receive_webhooks()?;
 
     testbed.start_all(START_TIMEOUT).await?;
     print(&format!("{} nodes agree on the members after {} ms", size.nodes, testbed.clock.now_ms()));
@@ -95,7 +94,7 @@ pub async fn run(options: &RunOptions, print: impl Fn(&str)) -> Result<History, 
     testbed.baseline = testbed.resource_usage().await;
 
     let mut history = History {
-        scenario: scenario.name.into(),
+        scenario: scenario.clone(),
         seed: *seed,
         slack: *slack,
         nodes: testbed.nodes.iter().map(|node| node.name.clone()).collect(),
@@ -106,7 +105,7 @@ pub async fn run(options: &RunOptions, print: impl Fn(&str)) -> Result<History, 
     let nodes = testbed.nodes.iter().map(|node| (node.name.clone(), node.http())).collect();
     let participants = initial_bots(*size).into_iter().map(|bot| (bot.room, bot.identity)).collect();
     let poller = ApiPoller::start(testbed.clock, nodes, participants);
-    inject_faults(&mut testbed, &mut history, &steps, &print).await?;
+    inject_faults(&mut testbed, &mut history, steps, &print).await?;
     recover(&mut testbed, &mut history, &print).await;
     history.api = poller.stop();
 
@@ -114,6 +113,7 @@ pub async fn run(options: &RunOptions, print: impl Fn(&str)) -> Result<History, 
     print(&format!("server API: {found} found, {} missing, {unavailable} without an answer", missing.len()));
     history.resource_usage = usage_changes(&testbed.baseline, &testbed.resource_usage().await);
     finish(testbed, &mut history).await;
+    history.webhooks = webhooks.accepted();
     Ok(history)
 }
 
@@ -226,7 +226,8 @@ async fn finish(mut testbed: Testbed, history: &mut History) {
     history.reports = std::mem::take(&mut testbed.reports);
     history.node_events = std::mem::take(&mut testbed.node_events).into_iter().collect();
     history.exits = std::mem::take(&mut testbed.exits);
-    let panics = testbed.nodes.iter().flat_map(|node| node.panics().into_iter().map(|line| (node.name.clone(), line)));
+    let panics =
+        testbed.nodes.iter().flat_map(|node| node.service.panics().into_iter().map(|line| (node.name.clone(), line)));
 
     history.panics = panics.collect();
 }
@@ -248,7 +249,7 @@ async fn await_departures(testbed: &Testbed) -> Vec<String> {
 }
 
 /// Waits until all bots are in their rooms and receive each other; returns the remaining problems after the timeout.
-async fn await_media(testbed: &Testbed, timeout: Duration) -> Vec<String> {
+pub async fn await_media(testbed: &Testbed, timeout: Duration) -> Vec<String> {
     let end_ms = testbed.clock.now_ms() + u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
     loop {
         let missing_media = missing_media(testbed);

@@ -86,10 +86,21 @@ impl Inherited {
     /// # Errors
     /// The service manager's variables are invalid.
     pub fn take() -> io::Result<Self> {
+        // SAFETY: the service manager opened the descriptors for this process, and nothing else here owns them.
+        let inherited = sd_notify::listen_fds()?.map(|number| unsafe { OwnedFd::from_raw_fd(number) }).collect();
+
+        if FdStore::of_service().is_some() {
+            // Connections would not close as long as the store has them.
+            sd_notify::notify(&[NotifyState::FdStoreRemove, NotifyState::FdName(DESCRIPTOR_NAME)])?;
+        }
+        Ok(inherited)
+    }
+}
+
+impl FromIterator<OwnedFd> for Inherited {
+    fn from_iter<Descriptors: IntoIterator<Item = OwnedFd>>(descriptors: Descriptors) -> Self {
         let mut inherited = Self::default();
-        for number in sd_notify::listen_fds()? {
-            // SAFETY: the service manager opened the descriptor for this process, and nothing else here owns it.
-            let descriptor = unsafe { OwnedFd::from_raw_fd(number) };
+        for descriptor in descriptors {
             let is_listener = SockRef::from(&descriptor).is_listener();
             match is_listener {
                 Ok(true) => inherited.listeners.push(descriptor.into()),
@@ -104,11 +115,7 @@ impl Inherited {
             }
         }
 
-        if FdStore::of_service().is_some() {
-            // Connections would not close as long as the store has them.
-            sd_notify::notify(&[NotifyState::FdStoreRemove, NotifyState::FdName(DESCRIPTOR_NAME)])?;
-        }
-        Ok(inherited)
+        inherited
     }
 }
 

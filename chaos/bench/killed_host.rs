@@ -9,7 +9,7 @@ use crate::results::append;
 use clap::Args;
 use starling_chaos::bot::{BotOptions, BotPool, GAP_MS, LoadBalancer, MediaKind};
 use starling_chaos::fault_cost::percentile;
-use starling_chaos::testbed::{Signal, Testbed, TestbedOptions};
+use starling_chaos::testbed::{RealMachines, Signal, Testbed, TestbedOptions};
 use starling_crowd::allow_open_files;
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -64,12 +64,9 @@ pub(crate) fn run(arguments: &KilledHostArguments) -> Result<(), Box<dyn Error>>
 }
 
 async fn measure(arguments: &KilledHostArguments, folder: &Path) -> Result<String, Box<dyn Error>> {
-    let binary = std::path::absolute(&arguments.starling)?;
-    let folder = folder.into();
     let listeners = arguments.listeners;
-    let options =
-        TestbedOptions { binary, folder, nodes: 3, has_network: false, has_clocks: false, settings: Vec::new() };
-    let mut testbed = Testbed::open(options)?;
+    let options = TestbedOptions { folder: folder.into(), nodes: 3, settings: Vec::new() };
+    let mut testbed = Testbed::open(options, RealMachines::new(&arguments.starling)?)?;
     testbed.start_all(TIMEOUT).await?;
 
     let bot = |identity, tracks| BotOptions { identity, room: "hall".into(), tracks, is_migratable: true };

@@ -9,7 +9,7 @@ use crate::results::{append, median};
 use clap::Args;
 use starling_chaos::bot::{BotOptions, MediaKind};
 use starling_chaos::testbed::http_client::request;
-use starling_chaos::testbed::{Testbed, TestbedOptions};
+use starling_chaos::testbed::{RealMachines, Testbed, TestbedOptions};
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -107,14 +107,9 @@ async fn round(arguments: &StandbyArguments, takeover: bool) -> Result<Round, Bo
 }
 
 async fn measure(arguments: &StandbyArguments, takeover: bool, folder: &Path) -> Result<Round, Box<dyn Error>> {
-    let mut testbed = Testbed::open(TestbedOptions {
-        binary: std::path::absolute(&arguments.starling)?,
-        folder: folder.to_owned(),
-        nodes: NODES,
-        has_network: false,
-        has_clocks: false,
-        settings: vec![format!("cluster.takeover={takeover}")],
-    })?;
+    let settings = vec![format!("cluster.takeover={takeover}")];
+    let options = TestbedOptions { folder: folder.to_owned(), nodes: NODES, settings };
+    let mut testbed = Testbed::open(options, RealMachines::new(&arguments.starling)?)?;
     testbed.start_all(TIMEOUT).await?;
 
     for number in 0..arguments.participants {

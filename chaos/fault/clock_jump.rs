@@ -27,10 +27,10 @@ impl InjectableFault for ClockJump {
     }
 
     async fn inject(&self, _: usize, testbed: &mut Testbed) -> Result<(), TestbedError> {
-        testbed.nodes[self.node].set_clock(self.seconds)
+        Ok(testbed.nodes[self.node].service.set_clock(self.seconds)?)
     }
 
     async fn revert(&self, _: usize, testbed: &mut Testbed) -> Result<(), TestbedError> {
-        testbed.nodes[self.node].set_clock(0)
+        Ok(testbed.nodes[self.node].service.set_clock(0)?)
     }
 }

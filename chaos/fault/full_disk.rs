@@ -24,11 +24,10 @@ impl InjectableFault for FullDisk {
     }
 
     async fn inject(&self, _: usize, testbed: &mut Testbed) -> Result<(), TestbedError> {
-        testbed.nodes[self.node].fill_disk()
+        Ok(testbed.nodes[self.node].service.set_disk_full(true)?)
     }
 
     async fn revert(&self, _: usize, testbed: &mut Testbed) -> Result<(), TestbedError> {
-        testbed.nodes[self.node].clear_disk();
-        Ok(())
+        Ok(testbed.nodes[self.node].service.set_disk_full(false)?)
     }
 }

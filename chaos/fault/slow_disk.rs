@@ -26,10 +26,10 @@ impl InjectableFault for SlowDisk {
     }
 
     async fn inject(&self, _: usize, testbed: &mut Testbed) -> Result<(), TestbedError> {
-        testbed.nodes[self.node].slow_disk(self.sync_ms)
+        Ok(testbed.nodes[self.node].service.slow_disk(self.sync_ms)?)
     }
 
     async fn revert(&self, _: usize, testbed: &mut Testbed) -> Result<(), TestbedError> {
-        testbed.nodes[self.node].slow_disk(0)
+        Ok(testbed.nodes[self.node].service.slow_disk(0)?)
     }
 }

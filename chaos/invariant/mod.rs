@@ -17,6 +17,7 @@ mod recovery;
 mod reported_load;
 mod resource_usage;
 mod seamless_migration;
+mod webhooks;
 
 use crate::history::History;
 use serde::Serialize;
@@ -119,6 +120,11 @@ pub const INVARIANTS: &[Invariant] = &[
         promise: "the server API reports no existing room or participant as missing, even if any one node fails",
         judge: api_answers::judge,
     },
+    Invariant {
+        name: "webhooks",
+        promise: "webhooks report each join and then its departure, even if any one node fails",
+        judge: webhooks::judge,
+    },
 ];
 
 /// Result of one invariant.
@@ -150,7 +156,7 @@ mod tests {
     use crate::bot::{BotEvent, BotLog, Message};
     use crate::history::{
         ClusterReport, FaultClass, History, InjectedFault, MemberReport, RecordedPeriods, ResourceUsage, RoomReport,
-        UsageChange,
+        UsageChange, Webhook,
     };
 
     pub(super) const NODES: [&str; 3] = ["n1", "n2", "n3"];
@@ -198,8 +204,18 @@ mod tests {
                 after: ResourceUsage { memory_kb: 51_000, files: 62, sockets: 41, actors: 30 },
             }],
             recordings: vec![RecordedPeriods { room: "room".into(), periods: vec![(900, 20_500), (22_000, 40_000)] }],
+            webhooks: participants.iter().flat_map(|(_, sid)| webhooks(sid)).collect(),
             ..History::default()
         }
+    }
+
+    fn webhooks(sid: &str) -> [Webhook; 2] {
+        ["participant_joined", "participant_left"].map(|event| Webhook {
+            id: format!("EV_{event}_{sid}"),
+            event: event.into(),
+            participant_sid: sid.into(),
+            ..Webhook::default()
+        })
     }
 
     pub(super) fn fault(kind: &str, class: FaultClass, node: &str, from_ms: u64, to_ms: u64) -> InjectedFault {

@@ -1,6 +1,7 @@
 //! Starts server processes for the testbed and the benchmarks: nodes and, for comparison, LiveKit's server.
 #![expect(clippy::disallowed_methods, reason = "starting another process takes real time")]
 
+use super::platform::Ports;
 use std::io;
 use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::path::Path;
@@ -11,16 +12,6 @@ use std::time::{Duration, Instant};
 const TIMEOUT: Duration = Duration::from_secs(20);
 /// Time between two checks whether a server has started.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-/// Address and ports of a server.
-#[derive(Clone, Debug)]
-pub(super) struct Ports {
-    pub(super) ip: String,
-    pub(super) http: u16,
-    pub(super) cluster: u16,
-    pub(super) udp: u16,
-    pub(super) tcp: u16,
-}
 
 impl Ports {
     /// Unused ports on loopback.
@@ -39,7 +30,7 @@ impl Ports {
     }
 
     /// Flags of a development node that serves clients on these ports.
-    pub(super) fn flags(&self) -> [String; 4] {
+    fn flags(&self) -> [String; 4] {
         let Self { http, udp, tcp, .. } = self;
         ["--dev".into(), format!("--port={http}"), format!("--udp-port={udp}"), format!("--set=rtc.tcp_port={tcp}")]
     }

@@ -1,5 +1,4 @@
-//! Testbed: a cluster of real node processes with their network, a load balancer and bots. Faults and invariants are
-//! elsewhere.
+//! Testbed: a cluster of nodes with their network, a load balancer and bots. Faults and invariants are elsewhere.
 
 mod api_poller;
 mod delay;
@@ -8,23 +7,30 @@ pub mod http_client;
 mod launcher;
 mod namespaces;
 mod node;
+mod platform;
+mod real_machines;
 mod recordings;
 mod reports;
 mod throttling;
+mod webhook_receiver;
 
 pub use api_poller::ApiPoller;
 pub use delay::LinkDelay;
 pub use launcher::{Process, Server};
-pub use namespaces::{DropRule, Namespaces};
-pub use node::{Node, Signal};
+pub use namespaces::{CLUSTER_PORT, DropRule, MEDIA_PORT, Namespaces, OUTSIDE, address};
+pub use node::Node;
+pub use platform::{Lasting, Platform, Service, Signal};
+pub use real_machines::RealMachines;
+pub use throttling::{THROTTLE_PAUSE, THROTTLE_RUN};
+pub use webhook_receiver::{Behaviour, WebhookReceiver};
 
 use crate::bot::{BotPool, BotPoolError, Clock, LoadBalancer};
 use crate::history::{ClusterReport, NodeEvent, ProcessExit, ResourceUsage};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::OpenOptions;
+use std::net::Ipv4Addr;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
-use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -61,16 +67,10 @@ pub enum TestbedError {
 /// Options of a testbed.
 #[derive(Clone, Debug)]
 pub struct TestbedOptions {
-    /// Path of the `starling` binary.
-    pub binary: PathBuf,
     /// Folder for logs and data.
     pub folder: PathBuf,
     /// Number of nodes.
     pub nodes: usize,
-    /// Runs each node in a network namespace of its own.
-    pub has_network: bool,
-    /// Runs nodes with libfaketime, so that their wall clocks can be changed.
-    pub has_clocks: bool,
     /// Settings of every node, each as `NAME=VALUE`.
     pub settings: Vec<String>,
 }
@@ -99,15 +99,16 @@ pub struct Testbed {
     options: TestbedOptions,
     duplicates: Vec<Node>,
     /// Additional latencies by fault id.
-    delays: BTreeMap<usize, LinkDelay>,
+    delays: BTreeMap<usize, Lasting>,
     /// Throttled processes by fault id.
-    throttled: BTreeMap<usize, throttling::Throttling>,
+    throttled: BTreeMap<usize, Lasting>,
     key: PathBuf,
     /// Drop rules of each node by fault id.
     drop_rules: Vec<BTreeMap<usize, Vec<DropRule>>>,
     health: JoinHandle<()>,
     request_count: usize,
-    namespaces: Option<Namespaces>,
+    /// Dropped after the nodes.
+    platform: Box<dyn Platform>,
 }
 
 impl Testbed {
@@ -115,20 +116,16 @@ impl Testbed {
     ///
     /// # Errors
     /// [`TestbedError`] if a command, device or port is not available.
-    pub fn open(options: TestbedOptions) -> Result<Self, TestbedError> {
+    pub fn open(options: TestbedOptions, platform: impl Platform + 'static) -> Result<Self, TestbedError> {
         std::fs::create_dir_all(&options.folder)?;
-        let namespaces = options.has_network.then(|| Namespaces::open(options.nodes)).transpose()?;
         let key = options.folder.join("cluster.key");
 
         // Nodes refuse a key that others can read.
         let file = OpenOptions::new().create(true).truncate(true).write(true).mode(0o600).open(&key)?;
-        let status = Command::new(&options.binary).arg("cluster-key").stdout(file).status()?;
-        if !status.success() {
-            return Err(std::io::Error::other(format!("cluster-key ended with {status}")).into());
-        }
+        platform.write_cluster_key(file)?;
 
         let nodes: Vec<Node> =
-            (0..options.nodes).map(|number| Node::new(number, &options)).collect::<Result<_, _>>()?;
+            (0..options.nodes).map(|number| Node::new(number, &options, &platform)).collect::<Result<_, _>>()?;
         let addresses: Vec<(String, String)> = nodes.iter().map(|node| (node.name.clone(), node.http())).collect();
         let url = |(name, http): &(String, String)| (name.clone(), format!("ws://{http}"));
         let load_balancer = Arc::new(LoadBalancer::new(addresses.iter().map(url)));
@@ -152,8 +149,30 @@ impl Testbed {
             recordings: Vec::new(),
             nodes,
             options,
-            namespaces,
+            platform: Box::new(platform),
         })
+    }
+
+    /// Adds a node that the load balancer does not use, without starting it. Returns its number.
+    ///
+    /// # Errors
+    /// If no port is free or its folder cannot be created.
+    pub fn add_node(&mut self) -> Result<usize, TestbedError> {
+        let number = self.nodes.len();
+        self.nodes.push(Node::new(number, &self.options, &*self.platform)?);
+        self.drop_rules.push(BTreeMap::new());
+        Ok(number)
+    }
+
+    /// Starts a receiver to which nodes that start from now on send their webhooks.
+    ///
+    /// # Errors
+    /// If no port is free.
+    pub fn receive_webhooks(&mut self) -> Result<WebhookReceiver, TestbedError> {
+        let ip = if self.platform.has_network() { OUTSIDE } else { Ipv4Addr::LOCALHOST };
+        let receiver = WebhookReceiver::start(self.clock, ip)?;
+        self.nodes.iter_mut().for_each(|node| node.settings.extend(receiver.settings()));
+        Ok(receiver)
     }
 
     /// Starts all nodes and waits until each sees all others.
@@ -162,7 +181,7 @@ impl Testbed {
     /// [`TestbedError::Timeout`] if they do not.
     pub async fn start_all(&mut self, timeout: Duration) -> Result<(), TestbedError> {
         // The first node has no seeds; otherwise it would wait for the others.
-        self.nodes[0].start(&self.options.binary, &self.key, &[], true)?;
+        self.nodes[0].start(&self.key, &[], true)?;
         self.await_ready(0, timeout).await?;
         for node in 1..self.nodes.len() {
             self.start(node, true)?;
@@ -189,7 +208,7 @@ impl Testbed {
         if self.nodes[node].pid().is_some() {
             return Ok(());
         }
-        self.nodes[node].start(&self.options.binary, &self.key, seeds, keep_data)
+        self.nodes[node].start(&self.key, seeds, keep_data)
     }
 
     /// Starts a duplicate of a node with the addresses of all nodes as seeds, at an address of its own or at that of
@@ -199,22 +218,25 @@ impl Testbed {
     /// If the process cannot be started.
     pub fn start_duplicate(&mut self, node: usize, place: Option<usize>) -> Result<(), TestbedError> {
         let seeds: Vec<String> = self.nodes.iter().map(Node::cluster).collect();
-        let mut duplicate = self.nodes[node].duplicate(place.map(|place| &self.nodes[place]))?;
-        duplicate.start(&self.options.binary, &self.key, &seeds, true)?;
+        let mut duplicate = self.nodes[node].duplicate(place.map(|place| &self.nodes[place]), &*self.platform)?;
+        duplicate.start(&self.key, &seeds, true)?;
         self.duplicates.push(duplicate);
         Ok(())
     }
 
-    /// Waits until all duplicates have ended by themselves.
+    /// Waits until all duplicates have ended by themselves, and returns their exit statuses.
     ///
     /// # Errors
     /// [`TestbedError::Timeout`] if one is still running; it is killed.
-    pub async fn await_duplicates_exit(&mut self, timeout: Duration) -> Result<(), TestbedError> {
+    pub async fn await_duplicates_exit(&mut self, timeout: Duration) -> Result<Vec<String>, TestbedError> {
         let mut duplicates = std::mem::take(&mut self.duplicates);
+        let mut statuses = Vec::new();
         within(timeout, "all duplicated nodes end", async || {
-            duplicates.iter_mut().all(|duplicate| duplicate.take_exit_status().is_some() || duplicate.pid().is_none())
+            statuses.extend(duplicates.iter_mut().filter_map(|duplicate| duplicate.service.take_exit_status()));
+            statuses.len() == duplicates.len()
         })
-        .await
+        .await?;
+        Ok(statuses)
     }
 
     /// HTTP address of a running node, if possible another one than `except`.
@@ -250,13 +272,8 @@ impl Testbed {
         let at_ms = self.clock.now_ms();
         for node in &mut self.nodes {
             let is_expected = node.is_stopping;
-            if let Some(status) = node.take_exit_status() {
-                self.exits.push(ProcessExit {
-                    node: node.name.clone(),
-                    at_ms,
-                    status: status.to_string(),
-                    is_expected,
-                });
+            if let Some(status) = node.service.take_exit_status() {
+                self.exits.push(ProcessExit { node: node.name.clone(), at_ms, status, is_expected });
             }
         }
     }
@@ -290,13 +307,13 @@ impl Testbed {
     /// # Errors
     /// If packet sockets or TAP devices are not available.
     pub fn delay(&mut self, id: usize, node: usize, delay: Duration) -> Result<(), TestbedError> {
-        self.delays.insert(id, LinkDelay::start(&namespaces::cable(node), namespaces::BRIDGE, delay, Vec::new())?);
+        self.delays.insert(id, self.platform.delay(node, delay)?);
         Ok(())
     }
 
     /// Throttles the current process of a node.
     pub fn throttle(&mut self, id: usize, node: usize) {
-        self.throttled.extend(self.nodes[node].pid().and_then(throttling::Throttling::start).map(|it| (id, it)));
+        self.throttled.extend(self.nodes[node].service.throttle().map(|it| (id, it)));
     }
 
     /// Ends the throttling of the fault with this id.
@@ -320,7 +337,7 @@ impl Testbed {
 
     fn apply_drop_rules(&self, node: usize) -> Result<(), TestbedError> {
         let rules: Vec<DropRule> = self.drop_rules[node].values().flatten().cloned().collect();
-        Ok(self.namespaces.as_ref().map_or(Ok(()), |namespaces| namespaces.set_drop_rules(node, &rules))?)
+        Ok(self.platform.set_drop_rules(node, &rules)?)
     }
 
     /// Ends the health checks, which would count as load of the nodes.

@@ -4,18 +4,19 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
+use std::net::Ipv4Addr;
 use std::process::{Command, Stdio};
 
 /// Prefix of all namespaces and devices.
 pub(super) const PREFIX: &str = "starlc";
 /// Bridge of all veth cables.
 pub(super) const BRIDGE: &str = "starlcbr";
-/// Network of all nodes: the first three bytes of their addresses.
-const NET: &str = "10.79.0";
+/// Address of the bots and of the testbed itself.
+pub const OUTSIDE: Ipv4Addr = Ipv4Addr::new(10, 79, 0, 254);
 /// Cluster port of every node.
-pub(super) const CLUSTER_PORT: u16 = 7946;
+pub const CLUSTER_PORT: u16 = 7946;
 /// Media UDP port of every node.
-pub(super) const MEDIA_PORT: u16 = 7882;
+pub const MEDIA_PORT: u16 = 7882;
 
 /// Packets that are dropped on their way to a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,7 +42,9 @@ pub enum DropRule {
 impl DropRule {
     /// nftables rule for an input chain.
     fn rule(&self) -> String {
-        let of = |nodes: &BTreeSet<usize>| nodes.iter().map(|node| address(*node)).collect::<Vec<_>>().join(", ");
+        let of = |nodes: &BTreeSet<usize>| {
+            nodes.iter().map(|node| address(*node).to_string()).collect::<Vec<_>>().join(", ")
+        };
         match self {
             Self::From(nodes) => format!("ip saddr {{ {} }} drop;", of(nodes)),
             Self::Gossip(nodes) => format!("ip saddr {{ {} }} udp dport {CLUSTER_PORT} drop;", of(nodes)),
@@ -60,8 +63,8 @@ impl DropRule {
 
 /// IP address of a node.
 #[must_use]
-pub(super) fn address(node: usize) -> String {
-    format!("{NET}.{}", node + 1)
+pub fn address(node: usize) -> Ipv4Addr {
+    Ipv4Addr::new(10, 79, 0, node as u8 + 1)
 }
 
 /// All namespaces; dropping this value removes them.
@@ -92,9 +95,8 @@ impl Namespaces {
     pub fn open(count: usize) -> io::Result<Self> {
         let namespaces = Self { count };
         namespaces.remove();
-        let outside = format!("{NET}.254");
         ip(&format!("link add {BRIDGE} type bridge"))?;
-        ip(&format!("addr add {outside}/24 dev {BRIDGE}"))?;
+        ip(&format!("addr add {OUTSIDE}/24 dev {BRIDGE}"))?;
         ip(&format!("link set {BRIDGE} up"))?;
 
         for node in 0..count {
@@ -108,7 +110,7 @@ impl Namespaces {
             ip(&format!("-n {name} link set eth0 up"))?;
 
             // Clients also send from other addresses of this machine, and responses need a route to them.
-            ip(&format!("-n {name} route add default via {outside}"))?;
+            ip(&format!("-n {name} route add default via {OUTSIDE}"))?;
         }
 
         Ok(namespaces)

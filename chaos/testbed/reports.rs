@@ -60,7 +60,7 @@ impl Testbed {
     pub async fn resource_usage(&self) -> BTreeMap<(String, u32), ResourceUsage> {
         let mut all = BTreeMap::new();
         for node in &self.nodes {
-            let (Some(pid), Some(resource_usage)) = (node.pid(), node.resource_usage()) else { continue };
+            let (Some(pid), Some(resource_usage)) = (node.pid(), node.service.resource_usage()) else { continue };
             let actors = get_admin(&node.http(), &format!("nodes/{}/actors", node.name), TIMEOUT).await;
             let actors = actors.map_or(0, |report| {
                 let kinds = report["kinds"].as_array().into_iter().flatten();

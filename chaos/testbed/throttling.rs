@@ -6,8 +6,10 @@ use std::os::fd::AsRawFd;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
-const PAUSED: Duration = Duration::from_millis(75);
-const RUNNING: Duration = Duration::from_millis(25);
+/// Time for which a throttled process is paused.
+pub const THROTTLE_PAUSE: Duration = Duration::from_millis(75);
+/// Time for which it runs between two pauses.
+pub const THROTTLE_RUN: Duration = Duration::from_millis(25);
 
 /// The process is throttled until this value is dropped.
 #[derive(Debug)]
@@ -30,8 +32,8 @@ impl Throttling {
         };
 
         std::thread::spawn(move || {
-            while signal_and_wait(libc::SIGCONT, RUNNING) {
-                signal_and_wait(libc::SIGSTOP, PAUSED);
+            while signal_and_wait(libc::SIGCONT, THROTTLE_RUN) {
+                signal_and_wait(libc::SIGSTOP, THROTTLE_PAUSE);
             }
         });
 

@@ -3,9 +3,8 @@
 use crate::commands::cli::{ConfigCheck, Serve};
 use crate::commands::error::AnyError;
 use crate::commands::output::println;
-use starling::config::{Config, ConfigError, DEV_KEY, DEV_SECRET, Loaded, Sources, SystemUser, load, read_file};
+use starling::config::{Config, ConfigError, Loaded, Sources, SystemUser, load, read_file};
 use starling::{start_errors, start_warnings};
-use starling_protocol::keys::KeyRing;
 
 /// Variable with which the tests run nodes outside development mode with the well-known key.
 const TEST_SECRETS: &str = "STARLING_TEST_SECRETS";
@@ -68,14 +67,7 @@ fn load_sources(arguments: &Serve) -> Result<Loaded, AnyError> {
 
     loaded.config.test_switches = arguments.test_switches;
     loaded.config.any_tcp_port = arguments.any_tcp_port;
-    if loaded.config.development && loaded.config.keys.is_empty() {
-        loaded.config.keys = KeyRing::single(DEV_KEY, DEV_SECRET);
-    }
-
-    // With keys of its own, a node must not accept secrets that everybody knows.
-    if loaded.config.is_open_to_all() {
-        loaded.config.integrations.add_development_secrets();
-    }
+    loaded.config.add_development_keys();
     Ok(loaded)
 }
 

@@ -20,6 +20,18 @@ pub(crate) fn has_development_key(keys: &KeyRing) -> bool {
 }
 
 impl Config {
+    /// Gives a node in development mode that has no API keys the well-known key and secrets.
+    pub fn add_development_keys(&mut self) {
+        if self.development && self.keys.is_empty() {
+            self.keys = KeyRing::single(DEV_KEY, DEV_SECRET);
+        }
+
+        // With keys of its own, a node must not accept secrets that everybody knows.
+        if self.is_open_to_all() {
+            self.integrations.add_development_secrets();
+        }
+    }
+
     /// Whether the node is in development mode and accepts the well-known key. Only such a node has shortcuts around its access rules.
     #[must_use]
     pub fn is_open_to_all(&self) -> bool {

@@ -5,7 +5,7 @@ use super::{Column, cpu_time, spread};
 use crate::process_usage::usage;
 use serde_json::json;
 use starling_chaos::testbed::http_client::{call_room_service, get_admin};
-use starling_chaos::testbed::{Node, Signal, Testbed, TestbedOptions};
+use starling_chaos::testbed::{Node, RealMachines, Signal, Testbed, TestbedOptions};
 use std::error::Error;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -63,17 +63,14 @@ pub(super) async fn measure(binary: &Path, folder: &Path, nodes: usize) -> Resul
 }
 
 async fn start(binary: &Path, folder: &Path, nodes: usize) -> Result<Testbed, Box<dyn Error>> {
-    let binary = std::path::absolute(binary)?;
-    let folder = folder.into();
-    let options =
-        TestbedOptions { binary, folder, nodes: 0, has_network: false, has_clocks: false, settings: Vec::new() };
-    let mut testbed = Testbed::open(options.clone())?;
+    let options = TestbedOptions { folder: folder.into(), nodes: 0, settings: Vec::new() };
+    let mut testbed = Testbed::open(options, RealMachines::new(binary)?)?;
     testbed.stop_health_checks();
 
-    for number in 0..nodes {
+    for _ in 0..nodes {
         // Ports that are chosen in advance would be taken by the connections of the other nodes.
         let seeds: Vec<String> = testbed.nodes.iter().take(3).map(Node::cluster).collect();
-        testbed.nodes.push(Node::new(number, &options)?);
+        let number = testbed.add_node()?;
         testbed.start_with_seeds(number, &seeds, true)?;
         testbed.await_ready(number, TIMEOUT).await?;
     }

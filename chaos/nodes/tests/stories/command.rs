@@ -1,0 +1,23 @@
+//! The command and its generated histories.
+
+use std::process::Command;
+
+fn run(arguments: &[&str]) -> String {
+    let output = Command::new(env!("CARGO_BIN_EXE_starling-node-sim")).args(arguments).output().expect("a process");
+    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert!(output.status.success(), "{printed}{}", String::from_utf8_lossy(&output.stderr));
+    printed
+}
+
+#[test]
+fn a_seed_repeats_its_history_with_and_without_the_log() {
+    let first = run(&["--seed=1"]);
+
+    assert!(first.contains("fingerprint"), "{first}");
+    assert_eq!(run(&["--seed=1", "--log=debug"]), first);
+}
+
+#[test]
+fn generated_histories_keep_the_invariants() {
+    assert_eq!(run(&["--from=0", "--seeds=12"]), "12 seeds from 0, 0 failed\n");
+}

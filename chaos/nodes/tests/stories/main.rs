@@ -1,0 +1,9 @@
+//! Stories of faults, with whole nodes in virtual time. `STARLING_TEST_LOG=info` prints the nodes' log, and `STARLING_TEST_SEED`
+//! chooses another order of threads and packets.
+
+mod command;
+mod membership;
+mod rooms;
+mod site;
+mod unusable_nodes;
+mod webhooks;
