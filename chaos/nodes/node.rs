@@ -45,7 +45,7 @@ pub(crate) fn serve(config: Config, store: Option<FdStore>, terminate: &Notify) 
     };
 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.expect("a simulated machine has descriptors");
+    let runtime = runtime.map_err(|error| error.to_string())?;
     let ended = runtime.block_on(run);
     runtime.shutdown_background();
     ended.map_err(|error| error.to_string())

@@ -1,9 +1,12 @@
 //! Rooms that end, and people who leave, while nodes fail and rooms move.
 
-use crate::site::{name, story, until};
-use starling_chaos::fault::{Fault, Migration};
+use crate::site::{PATIENCE, name, story, until};
+use serde_json::json;
+use starling_chaos::fault::{Fault, Migration, Partition};
 use starling_chaos::testbed::Signal;
+use starling_chaos::testbed::http_client::request;
 use std::time::Duration;
+use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 #[test]
@@ -86,5 +89,34 @@ fn a_new_cluster_creates_rooms_through_each_node_that_is_ready() {
                 assert!(site.clock.now_ms() - asked_ms < 1_000);
             }
         }
+    });
+}
+
+#[test]
+fn a_room_whose_host_does_not_answer_is_unavailable_on_every_route() {
+    story(2, async |site| {
+        site.start_cluster().await;
+        site.create_room_at(1, "silent").await;
+        Fault::from(Partition::Links(1)).inject(0, site).await.unwrap();
+
+        let methods = "ListRooms DeleteRoom ListParticipants GetParticipant RemoveParticipant MoveParticipant ForwardParticipant \
+            MutePublishedTrack UpdateParticipant UpdateSubscriptions SendData PerformRpc UpdateRoomMetadata";
+        let paths = methods.split(' ').map(|method| format!("/twirp/livekit.RoomService/{method}"));
+        let dispatches =
+            ["Create", "Delete", "List"].map(|verb| format!("/twirp/livekit.AgentDispatchService/{verb}Dispatch"));
+        let others = ["/twirp/livekit.Egress/ListEgress", "/meet/room/polls/list"].map(str::to_owned);
+
+        let mut requests = JoinSet::new();
+        for path in paths.chain(dispatches).chain(others) {
+            let node = site.nodes[0].http();
+            let body = json!({"room": "silent", "room_name": "silent", "names": ["silent"], "identity": "ada", "muted": true,
+                "destination_identity": "ada", "destination_room": "other"});
+            requests
+                .spawn(async move { format!("{:?} at {path}", request(&node, &path, Some(&body), PATIENCE).await) });
+        }
+
+        let mut answers = requests.join_all().await;
+        answers.retain(|answer| !answer.starts_with("Err(Status { status: 503"));
+        assert_eq!(answers, [""; 0]);
     });
 }
