@@ -14,6 +14,7 @@ SIMULATIONS = {
     "days": ("starling-day-sim", 5_000),
     "disks": ("starling-disk-sim", 20_000),
     "zones": ("starling-disk-sim --zones", 5_000),
+    "nodes": ("starling-node-sim", 400),
     "rooms": ("starling-sim", 10_000),
     "subrooms": ("starling-sim --subrooms --twice-one-in=100", 20_000),
     "jobs": ("starling-sim --jobs --twice-one-in=100", 20_000),
