@@ -14,7 +14,6 @@ pub mod media;
 mod monitoring;
 mod node;
 pub mod reload;
-pub mod room_backend;
 pub mod rooms;
 mod start_check;
 pub mod telemetry;

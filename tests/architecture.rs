@@ -95,7 +95,7 @@ const CRATES: [(&str, &str); 50] = [
     ("actors/agents", "cluster media protocol room-logic rooms runtime"),
     (
         "actors/node",
-        "agents backhaul cluster egress media meeting objects placement protocol revocation room-logic rooms runtime storage",
+        "agents backhaul cluster egress media meeting objects placement protocol revocation room-logic rooms runtime storage webhooks",
     ),
     ("media/client", "media protocol"),
     ("media/crowd", "client media protocol"),
@@ -148,7 +148,7 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 78] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 80] = [
     ("protocol", &["starling_"]),
     ("protocol/address", EFFECTS),
     ("protocol/backoff", EFFECTS),
@@ -223,6 +223,8 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 78] = [
     ("chaos/scenario", &["crate::invariant"]),
     ("chaos/invariant", &["std::process", "tokio::process"]),
     ("chaos/report", &["std::process", "tokio::process"]),
+    ("chaos/kernel", &["starling_"]),
+    ("chaos/nodes", &["starling_rooms", "starling_node::", "starling_placement"]),
     ("chaos/sim", &[]),
     ("chaos/days", &[]),
     ("chaos/disks", &[]),
@@ -311,6 +313,8 @@ fn no_circle_of_modules_exceeds_five_files() {
     let manifests = [
         "Cargo.toml",
         "chaos/Cargo.toml",
+        "chaos/kernel/Cargo.toml",
+        "chaos/nodes/Cargo.toml",
         "chaos/sim/Cargo.toml",
         "chaos/days/Cargo.toml",
         "chaos/disks/Cargo.toml",

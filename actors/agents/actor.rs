@@ -1,6 +1,7 @@
 //! The actor of the agent service: passes messages to [`AgentsState`], and carries out its effects.
 
 use crate::api::Agents;
+use crate::dependencies::Dependencies;
 use crate::message::AgentMessage;
 use crate::state::{AgentEffect, AgentsState};
 use crate::token::agent_claims;
@@ -12,7 +13,6 @@ use starling_protocol::livekit::JobType;
 use starling_protocol::livekit::server_message::Message as ToWorker;
 use starling_protocol::livekit::worker_message::Message as FromWorker;
 use starling_room_logic::{AgentCommand, AgentEvent, AgentKind, RoomInput};
-use starling_rooms::{NodeContext, RoomMessage};
 use starling_runtime::alarm::Alarm;
 use starling_runtime::calls::respond;
 use starling_runtime::clock;
@@ -29,7 +29,7 @@ pub(crate) struct AgentActor;
 /// The agent service of a node.
 #[derive(Debug)]
 pub(crate) struct AgentService {
-    context: Arc<NodeContext>,
+    shared: Arc<Dependencies>,
     state: AgentsState,
     ids: Ids,
     alarm: Alarm,
@@ -42,17 +42,17 @@ pub(crate) struct AgentService {
 impl Actor for AgentActor {
     type Msg = AgentMessage;
     type State = AgentService;
-    type Arguments = Arc<NodeContext>;
+    type Arguments = Arc<Dependencies>;
 
     async fn pre_start(
         &self,
         _: ActorRef<AgentMessage>,
-        context: Arc<NodeContext>,
+        shared: Arc<Dependencies>,
     ) -> Result<AgentService, ActorProcessingErr> {
-        let state = AgentsState::new(context.me.clone());
+        let state = AgentsState::new(shared.node.me.clone());
         let outputs = BTreeMap::new();
         let asked = BTreeMap::new();
-        Ok(AgentService { context, state, ids: Ids::random(), alarm: Alarm::default(), outputs, asked })
+        Ok(AgentService { shared, state, ids: Ids::random(), alarm: Alarm::default(), outputs, asked })
     }
 
     async fn handle(
@@ -137,7 +137,7 @@ impl AgentService {
         let Some(worker) = self.state.assign(worker_id, &job.id) else { return false };
         let unix_ms = clock::calendar().unix_ms;
         let token =
-            self.context.config.token_signer.sign(&agent_claims(&worker.registration, &job, response, unix_ms / 1_000));
+            self.shared.config.token_signer.sign(&agent_claims(&worker.registration, &job, response, unix_ms / 1_000));
         let state = job.state.get_or_insert_default();
         state.participant_identity.clone_from(&response.participant_identity);
 
@@ -151,11 +151,11 @@ impl AgentService {
             match effect {
                 AgentEffect::Send { worker_id, message } => self.send(&worker_id, message),
                 AgentEffect::NotifyOthers(notice) => {
-                    let others = other_nodes(&*self.context.cluster);
+                    let others = other_nodes(&*self.shared.node.cluster);
                     others.into_iter().for_each(|node| self.notify(myself, node, notice.clone()));
                 }
                 AgentEffect::Notify { to, notice } => self.notify(myself, to, notice),
-                AgentEffect::Search { room, job, nodes } => match self.context.rooms.get(&room) {
+                AgentEffect::Search { room, job, nodes } => match self.shared.rooms.rooms().get(&room) {
                     Some(room) => drop(tokio::spawn(self.agents(myself).search(room.actor.clone(), job, nodes))),
                     None => {
                         self.state.command(AgentCommand::RoomClosed { room }, clock::now());
@@ -168,19 +168,9 @@ impl AgentService {
                     tokio::spawn(self.agents(myself).simulate(worker_id, job));
                 }
                 AgentEffect::Report { room, report } => {
-                    if let Some(room) = self.context.rooms.get(&room) {
-                        // A room that has ended needs no report.
-                        let _ = room.actor.cast(RoomMessage::Input(RoomInput::Agent(AgentEvent::Report(report))));
-                    }
+                    self.shared.rooms.send_to_room(room, RoomInput::Agent(AgentEvent::Report(report)));
                 }
-                AgentEffect::PublishKinds(kinds) => {
-                    self.context.agent_kinds.send_replace(Arc::clone(&kinds));
-                    for room in &self.context.rooms {
-                        let _ = room
-                            .actor
-                            .cast(RoomMessage::Input(RoomInput::Agent(AgentEvent::Kinds(Arc::clone(&kinds)))));
-                    }
-                }
+                AgentEffect::PublishKinds(kinds) => self.shared.rooms.set_agent_kinds(&kinds),
             }
         }
     }
@@ -199,7 +189,7 @@ impl AgentService {
     }
 
     fn agents(&self, myself: &ActorRef<AgentMessage>) -> Agents {
-        Agents { context: Arc::clone(&self.context), service: myself.clone() }
+        Agents { shared: Arc::clone(&self.shared), service: myself.clone() }
     }
 
     #[expect(deprecated, reason = "older workers select jobs by namespace")]

@@ -1,11 +1,14 @@
 //! Interface of the agent service: workers that connect to this node.
 
 use crate::actor::AgentActor;
+use crate::dependencies::Dependencies;
 use crate::message::AgentMessage;
 use ractor::{Actor, ActorRef, SpawnErr};
 use starling_protocol::livekit as lk;
 use starling_room_logic::AgentKind;
-use starling_rooms::NodeContext;
+use starling_room_logic::RoomsConfig;
+use starling_rooms::LocalRooms;
+use starling_runtime::ThisNode;
 use starling_runtime::calls::ask;
 use starling_runtime::inspection::InspectedActor;
 use std::sync::Arc;
@@ -17,7 +20,7 @@ const WORKER_MESSAGES_MAX: usize = 256;
 /// The agent service of this node. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Agents {
-    pub(crate) context: Arc<NodeContext>,
+    pub(crate) shared: Arc<Dependencies>,
     pub(crate) service: ActorRef<AgentMessage>,
 }
 
@@ -47,11 +50,11 @@ impl Agents {
     ///
     /// # Errors
     /// [`SpawnErr`] if the actor does not start.
-    pub async fn start(context: Arc<NodeContext>) -> Result<Self, SpawnErr> {
-        let (service, _) = Actor::spawn(None, AgentActor, Arc::clone(&context)).await?;
-        // The cell is empty: it is set only here.
-        let _ = context.agents.set(service.get_derived());
-        Ok(Self { context, service })
+    pub async fn start(config: Arc<RoomsConfig>, node: ThisNode, rooms: Arc<LocalRooms>) -> Result<Self, SpawnErr> {
+        let shared = Arc::new(Dependencies { config, node, rooms });
+        let (service, _) = Actor::spawn(None, AgentActor, Arc::clone(&shared)).await?;
+        shared.rooms.connect_agents(service.get_derived());
+        Ok(Self { shared, service })
     }
 
     /// Adds a worker that has connected to this node; `None` while the node stops.
@@ -65,7 +68,7 @@ impl Agents {
     /// Information about this node for workers.
     #[must_use]
     pub fn server_info(&self) -> lk::ServerInfo {
-        starling_room_logic::server_info(&self.context.config, false)
+        starling_room_logic::server_info(&self.shared.config, false)
     }
 
     /// The service's actor, for operators.

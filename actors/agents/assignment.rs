@@ -122,8 +122,8 @@ impl Agents {
     /// Has a worker that is not connected to this node end a job. If no node has it, it may have reconnected under another
     /// id: then all workers of its kind get the termination. Workers ignore terminations of jobs that they do not run.
     pub(crate) async fn terminate(self, Termination { job_id, worker_id, kind }: Termination) {
-        let mut nodes = other_nodes(&*self.context.cluster);
-        nodes.push(self.context.me.clone());
+        let mut nodes = other_nodes(&*self.shared.node.cluster);
+        nodes.push(self.shared.node.me.clone());
         for any_of in [None, Some(kind)] {
             let request = Terminate { worker_id: worker_id.clone(), job_id: job_id.clone(), any_of };
             let answers = call_all(&nodes, |node| self.call(node, request.clone()).map(Result::ok)).await;
@@ -135,7 +135,7 @@ impl Agents {
 
     /// Gives a worker of this node a job without a dispatch.
     pub(crate) async fn simulate(self, worker_id: String, job: lk::Job) {
-        let me = self.context.me.clone();
+        let me = self.shared.node.me.clone();
         let job = offered(&job, &worker_id);
         if let Answer::Accepted(response) = self.ask_worker(&me, &worker_id, &job).await {
             self.give_job(&me, &worker_id, &job, &response).await;

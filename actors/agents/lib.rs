@@ -9,6 +9,7 @@
 mod actor;
 mod api;
 mod assignment;
+mod dependencies;
 mod message;
 mod node_calls;
 mod state;

@@ -38,7 +38,7 @@ impl Agents {
         Self: Handler<R>,
     {
         let timeout = if request.is_slow() { ASK_TIMEOUT + CALL_TIMEOUT } else { CALL_TIMEOUT };
-        call_any_node(&*self.context.cluster, self, node, request, timeout).await
+        call_any_node(&*self.shared.node.cluster, self, node, request, timeout).await
     }
 
     pub(crate) async fn notify(&self, node: &MemberId, notice: Notice) -> Result<Confirmation, CallError> {

@@ -3,6 +3,7 @@
 use crate::assist::Assistant;
 use crate::composition::progress::RecordingWork;
 use crate::config::{EgressConfig, Retention};
+use crate::dependencies::Dependencies;
 use crate::live::Composer;
 use crate::message::{EgressEvent, EgressMessage, EgressQuery, EgressRequest};
 use crate::nodes::selection::{other_composers, replaceable_log_nodes};
@@ -21,7 +22,6 @@ use serde_json::json;
 use starling_cluster::member::RecordingLoad;
 use starling_media::id::RoomKey;
 use starling_room_logic::EgressCommand;
-use starling_rooms::NodeContext;
 use starling_runtime::calls::respond;
 use starling_runtime::clock;
 use std::collections::BTreeMap;
@@ -41,7 +41,7 @@ pub(crate) struct EgressActor;
 
 #[derive(Debug)]
 pub(crate) struct EgressArguments {
-    pub shared: Arc<NodeContext>,
+    pub shared: Arc<Dependencies>,
     pub config: EgressConfig,
     pub disk_store: Option<DiskStore>,
     pub assistant: Option<Arc<Assistant>>,
@@ -320,7 +320,7 @@ impl EgressService {
         let cores = u32::try_from(self.composing_cores()).unwrap_or(u32::MAX);
         let capture_slots = u32::try_from(self.capture.recordings).unwrap_or(u32::MAX);
         let stream_millicores = self.composer.streams.reservations().iter().map(|(_, millicores)| millicores).sum();
-        self.shared.recordings.send_replace(RecordingLoad {
+        self.shared.load.send_replace(RecordingLoad {
             capture_slots,
             stream_millicores,
             slots: cores,
@@ -349,7 +349,7 @@ impl EgressService {
         };
         self.recorders.remove(&recording);
         tracing::error!(recording, %error, "recorder failed");
-        self.shared.failures.recorders.fetch_add(1, Ordering::Relaxed);
+        self.shared.failed_recorders.fetch_add(1, Ordering::Relaxed);
         metrics::counter!("starling_actors_failures_total", "kind" => "recorder").increment(1);
         self.state.recorder_failed(&recording, now_ns());
     }

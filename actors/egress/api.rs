@@ -4,6 +4,7 @@ use crate::actor::{EgressActor, EgressArguments};
 use crate::assist::Assistant;
 use crate::composition::progress::RecordingWork;
 use crate::config::{DeliveryConfig, EgressConfig};
+use crate::dependencies::Dependencies;
 use crate::hls::Followed;
 use crate::live::Composer;
 use crate::message::{EgressMessage, EgressQuery};
@@ -16,21 +17,26 @@ use crate::store::disk::DiskStore;
 use crate::store::shared::{FirstScan, read_result};
 use futures_util::FutureExt;
 use ractor::{Actor, ActorRef, SpawnErr};
+use starling_cluster::member::RecordingLoad;
 use starling_cluster::member::{Member, MemberId};
+use starling_objects::Objects;
 use starling_objects::{Entry, NODE_CALL_TIMEOUT};
 use starling_protocol::RoomName;
 use starling_protocol::livekit::EgressStatus;
 use starling_room_logic::{CallRefusal, Plan, PlanError};
-use starling_rooms::NodeContext;
+use starling_rooms::LocalRooms;
+use starling_runtime::ThisNode;
 use starling_runtime::address::AddressRefused;
 use starling_runtime::calls::{Unavailable, ask, ask_within};
 use starling_runtime::inspection::{ACTOR_ANSWER_TIMEOUT, InspectedActor};
+use starling_runtime::live_setting::LiveSetting;
 use starling_runtime::node_calls::{call_all, call_any_node, ids, other_nodes, silent};
 use starling_runtime::service::{CallError, Confirmation, Handler, Request};
 use starling_storage::{ObjectPart, check_host, check_url};
 use starling_streams::{Streams, StreamsConfig};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use tokio::sync::watch;
 
 /// Filter of a list; a recording must match all fields.
@@ -94,7 +100,7 @@ pub enum EgressError {
 /// The egress service of this node, and the recordings of all nodes. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Egress {
-    pub(crate) shared: Arc<NodeContext>,
+    pub(crate) shared: Arc<Dependencies>,
     pub(crate) service: ActorRef<EgressMessage>,
     pub(crate) disk_store: Option<DiskStore>,
     /// `None` without a disk store.
@@ -114,7 +120,14 @@ impl Egress {
     ///
     /// # Errors
     /// [`SpawnErr`] if the recordings on the disk cannot be read.
-    pub async fn start(shared: Arc<NodeContext>, config: EgressConfig) -> Result<Self, SpawnErr> {
+    pub async fn start(
+        config: EgressConfig,
+        node: ThisNode,
+        objects: Arc<Objects>,
+        rooms: Arc<LocalRooms>,
+        webhook_urls: LiveSetting<Vec<String>>,
+    ) -> Result<Self, SpawnErr> {
+        let shared = Arc::new(Dependencies::new(node, objects, rooms, webhook_urls));
         let disk_store = config.folder.clone().map(DiskStore::new);
         let delivery = Arc::new(config.delivery.clone());
         let progress = if shared.storage.shared().is_some() { FirstScan::Running } else { FirstScan::Complete };
@@ -148,8 +161,7 @@ impl Egress {
         };
 
         let (service, _) = Actor::spawn(None, EgressActor, arguments).await?;
-        // The cell is empty: it is set only here.
-        let _ = shared.egress.set(service.get_derived());
+        shared.rooms.connect_egress(service.get_derived());
         Ok(Self {
             shared,
             service,
@@ -163,6 +175,18 @@ impl Egress {
             delivery,
             first_scan,
         })
+    }
+
+    /// Recording load of this node.
+    #[must_use]
+    pub fn load(&self) -> RecordingLoad {
+        *self.shared.load.borrow()
+    }
+
+    /// Number of recorders that have failed since the process started.
+    #[must_use]
+    pub fn failed_recorders(&self) -> u64 {
+        self.shared.failed_recorders.load(Ordering::Relaxed)
     }
 
     /// Whether viewers of HLS need no link.
@@ -187,7 +211,7 @@ impl Egress {
             starling_streams::resolve(url, &self.delivery.allowed).await.map_err(refused)?;
         }
 
-        let configured = self.shared.config.webhook_urls.get();
+        let configured = self.shared.webhook_urls.get();
         let named = plan.webhook_urls.iter().filter(|url| !configured.contains(url));
         for url in named.filter_map(|url| reqwest::Url::parse(url).ok()).collect::<Vec<_>>() {
             let destination = format!("the webhook at {}", url.host_str().unwrap_or_default());

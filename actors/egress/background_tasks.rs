@@ -251,7 +251,7 @@ impl EgressService {
         }
         let shared = Arc::clone(&self.shared);
         tokio::spawn(async move {
-            let measured = Arc::new(shared.round_trips().await);
+            let measured = Arc::new(shared.rooms.round_trips().await);
             let _ = myself.cast(EgressMessage::Event(EgressEvent::RoundTrips { measured }));
         });
     }

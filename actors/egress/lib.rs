@@ -18,6 +18,7 @@ mod background_tasks;
 mod composition;
 mod config;
 mod cuts;
+mod dependencies;
 mod effect;
 mod hls;
 mod lists;

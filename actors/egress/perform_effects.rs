@@ -65,7 +65,7 @@ impl EgressService {
                     |id, _, is_done| is_done.then_some(EgressEvent::ResultDelivered { id }),
                 ),
                 EgressEffect::UpdateRoom { room, info, updates, epoch } => {
-                    if let Some(entry) = self.shared.rooms.get(&room) {
+                    if let Some(entry) = self.shared.rooms.rooms().get(&room) {
                         let _ = entry.actor.cast(RoomMessage::Input(RoomInput::Recording { info, updates, epoch }));
                     }
                 }

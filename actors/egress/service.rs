@@ -2,6 +2,7 @@
 
 use crate::assist::Assistant;
 use crate::config::{CaptureLimits, CompositionConfig, DeliveryConfig, Retention};
+use crate::dependencies::Dependencies;
 use crate::live::Composer;
 use crate::recorder::RecorderMessage;
 use crate::speech::sessions::CaptionSessions;
@@ -12,7 +13,6 @@ use crate::store::shared::{FirstScan, UploadedRecordings};
 use ractor::{ActorRef, RpcReplyPort};
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
-use starling_rooms::NodeContext;
 use starling_runtime::clock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub(crate) struct Recorder {
 /// The egress service of a node.
 #[derive(Debug)]
 pub(crate) struct EgressService {
-    pub shared: Arc<NodeContext>,
+    pub shared: Arc<Dependencies>,
     pub capture: CaptureLimits,
     pub composition: CompositionConfig,
     /// `None` without a disk store.

@@ -37,14 +37,13 @@ pub struct Stores {
 impl Stores {
     /// A failed step does not keep the later ones from removing what they can.
     pub(crate) async fn purge(&self, erasures: &[Erasure]) -> Result<(), Unavailable> {
-        let context = self.rooms.context();
         let mut results = vec![self.forget_events(erasures).await];
         results.push(self.rooms.close_room_logs().await);
 
         let tables: [&dyn PurgedTable; 7] = [
             self.audit_trail.table().await?,
             self.rooms.objects().table(),
-            context.webhooks.table(),
+            self.rooms.webhooks().table(),
             self.meetings.table(),
             self.ingress.table(),
             self.telephone.routing().table(),
@@ -54,7 +53,7 @@ impl Stores {
         let sources = self.sources(erasures);
         results.extend(join_all(tables.map(|table| table.purge(&sources))).await);
 
-        if let Some(database) = context.storage.database() {
+        if let Some(database) = self.rooms.storage().database() {
             results.push(database.rewrite().await);
         }
         results.into_iter().collect()
@@ -72,12 +71,12 @@ impl Stores {
     pub async fn events(&self, subject: &Subject, until_ms: i64) -> Result<Vec<QueuedEvent>, Unavailable> {
         let is_covered =
             |queued: &QueuedEvent| queued.event.created_at <= until_ms / 1_000 && subject.covers_event(queued);
-        self.rooms.context().webhooks.queued(is_covered).await
+        self.rooms.webhooks().queued(is_covered).await
     }
 
     /// Drops these events. A meeting's attendance is still sent for the other people.
     pub async fn discard_events(&self, subject: &Subject, until_ms: i64) -> Result<(), Unavailable> {
-        let webhooks = &self.rooms.context().webhooks;
+        let webhooks = self.rooms.webhooks();
         let events = self.events(subject, until_ms).await?;
 
         let mut replacements: Vec<Callback> = Vec::new();
@@ -99,7 +98,7 @@ impl Stores {
         let me = self.rooms.me();
         let origins: BTreeSet<&NodeId> =
             erasures.iter().map(|erasure| &erasure.node).filter(|node| **node != me).collect();
-        let others = other_nodes(&*self.rooms.context().cluster);
+        let others = other_nodes(&*self.rooms.node().cluster);
         let living: Vec<MemberId> = others.iter().filter(|other| origins.contains(&other.node_id)).cloned().collect();
         if living.len() == origins.len() { living } else { others }
     }

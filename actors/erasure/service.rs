@@ -68,8 +68,7 @@ pub struct Eraser {
 impl Eraser {
     /// Starts the service, which runs for as long as its task.
     pub fn start(stores: Stores, routes: &mut Routes, tasks: &mut JoinSet<()>) -> Arc<Self> {
-        let context = stores.rooms.context();
-        let registry = Registry::new(Arc::clone(&context.cluster), &context.storage);
+        let registry = Registry::new(Arc::clone(&stores.rooms.node().cluster), stores.rooms.storage());
         let eraser = Arc::new(Self { stores, registry, attempts: Mutex::default(), is_awaited: Notify::new() });
         eraser.registry.register(routes);
         routes.add::<GetProgress>(&eraser);
@@ -113,7 +112,7 @@ impl Eraser {
 
     /// Returns the reason if the node will not finish soon.
     async fn await_node(&self, node: &MemberId, erasures: &[String]) -> Option<String> {
-        let cluster = &*self.stores.rooms.context().cluster;
+        let cluster = &*self.stores.rooms.node().cluster;
         while self.stores.rooms.view().borrow().alive(node).is_some() {
             match call_any_node(cluster, self, node, GetProgress(erasures.to_vec()), CALL_TIMEOUT).await {
                 Ok(Progress::Purged) => return None,
@@ -165,7 +164,7 @@ impl Eraser {
     }
 
     async fn read_purged(&self) {
-        let Some(database) = self.stores.rooms.context().storage.database() else { return };
+        let Some(database) = self.stores.rooms.storage().database() else { return };
         // After a failure, which is logged, the node purges once more.
         let rows = database.read(PURGED).await.unwrap_or_default();
         let purged = rows.into_iter().filter_map(|id| String::from_utf8(id).ok());
@@ -178,7 +177,7 @@ impl Eraser {
 
         let mut rows: Vec<RowChange> = erasures.iter().map(|it| (it.id.clone(), Some(it.id.clone().into()))).collect();
         rows.extend(self.take_expired().into_iter().map(|id| (id, None)));
-        match self.stores.rooms.context().storage.database() {
+        match self.stores.rooms.storage().database() {
             Some(database) => database.write(PURGED, rows).await,
             None => Ok(()),
         }

@@ -19,7 +19,7 @@ const RELIABLE: u8 = 0;
 
 /// Runs as long as the node.
 pub(crate) async fn run(rooms: Rooms) {
-    let mut commands = rooms.context().breakout_commands.subscribe();
+    let mut commands = rooms.local().breakout_commands();
     loop {
         match commands.recv().await {
             Ok(command) => drop(tokio::spawn(perform(rooms.clone(), command))),

@@ -84,7 +84,7 @@ impl Rooms {
     #[must_use]
     pub fn counts(&self) -> (u32, u32) {
         let served = self.served();
-        let participants = self.context().participants.iter().filter(|entry| served.contains(&entry.room)).count();
+        let participants = self.local().participants().iter().filter(|entry| served.contains(&entry.room)).count();
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         (count(served.len()), count(participants))
     }
@@ -92,7 +92,7 @@ impl Rooms {
     /// Number of the subrooms among the rooms of [`Rooms::counts`].
     #[must_use]
     pub fn subroom_count(&self) -> u32 {
-        let subrooms = self.context().served.iter().filter(|room| is_subroom(room.key())).count();
+        let subrooms = self.local().served().iter().filter(|room| is_subroom(room.key())).count();
         u32::try_from(subrooms).unwrap_or(u32::MAX)
     }
 
@@ -100,7 +100,7 @@ impl Rooms {
     #[must_use]
     pub fn noticing_participants(&self) -> u32 {
         let served = self.served();
-        let rooms = self.context().rooms.iter().filter(|entry| served.contains(entry.key()));
+        let rooms = self.local().rooms().iter().filter(|entry| served.contains(entry.key()));
         let noticing: usize = rooms.map(|entry| entry.noticing.load(std::sync::atomic::Ordering::Relaxed)).sum();
         u32::try_from(noticing).unwrap_or(u32::MAX)
     }
@@ -108,7 +108,7 @@ impl Rooms {
     /// Recordings that this node captures and composes.
     #[must_use]
     pub fn recording_load(&self) -> RecordingLoad {
-        *self.context().recordings.borrow()
+        self.egress().load()
     }
 
     /// Rooms that this process has refused for lack of capacity.
@@ -121,7 +121,7 @@ impl Rooms {
     #[must_use]
     pub fn registered_participants(&self) -> BTreeSet<String> {
         let served = self.served();
-        let participants = self.context().participants.iter();
+        let participants = self.local().participants().iter();
         participants.filter(|entry| served.contains(&entry.room)).map(|entry| entry.sid.clone()).collect()
     }
 
@@ -139,7 +139,7 @@ impl Rooms {
 
         let ask = async |node: &MemberId| {
             let request = TakeCensus { signal_node: self.me() };
-            call_any_node(&*self.context().cluster, self, node, request, OPERATOR_CALL_TIMEOUT).await.ok()
+            call_any_node(&*self.node.cluster, self, node, request, OPERATOR_CALL_TIMEOUT).await.ok()
         };
         ClusterCensus::of(call_all(&ids(asked), &ask).await, is_partial)
     }
@@ -149,14 +149,13 @@ impl Rooms {
         let mut census = Census::default();
         let mut names = Vec::new();
         let rooms = self.snapshot().await.rooms;
-        let context = self.context();
 
         // A forwarded participant has its actor and its WebSocket in another room.
-        let homes = context.participants.iter().map(|entry| (entry.sid.clone(), entry.room));
+        let homes = self.local().participants().iter().map(|entry| (entry.sid.clone(), entry.room));
         let homes: BTreeMap<String, RoomKey> = homes.collect();
         for room in rooms {
             let is_forwarded = |sid: &str| {
-                homes.get(sid).and_then(|key| context.rooms.get(key)).is_some_and(|home| home.name != room.name)
+                homes.get(sid).and_then(|key| self.local().rooms().get(key)).is_some_and(|home| home.name != room.name)
             };
             let there = room.participants.into_iter().filter(|participant| {
                 participant.connected && participant.signal_node == *signal_node && !is_forwarded(&participant.sid)
@@ -172,8 +171,8 @@ impl Rooms {
     }
 
     pub(crate) fn served(&self) -> BTreeSet<RoomKey> {
-        let served: BTreeSet<ActorId> = self.context().served.iter().map(|actor| actor.get_id()).collect();
-        let rooms = self.context().rooms.iter();
+        let served: BTreeSet<ActorId> = self.local().served().iter().map(|actor| actor.get_id()).collect();
+        let rooms = self.local().rooms().iter();
         rooms.filter(|room| served.contains(&room.actor.get_id())).map(|room| *room.key()).collect()
     }
 }

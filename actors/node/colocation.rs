@@ -24,7 +24,7 @@ const SERVED_PAUSE: Duration = Duration::from_millis(50);
 
 /// Runs as long as the node.
 pub(crate) async fn run(rooms: Rooms) {
-    let mut wanted = rooms.context().wanted_rooms.subscribe();
+    let mut wanted = rooms.local().wanted_rooms();
     let moving: Arc<Mutex<BTreeSet<RoomName>>> = Arc::default();
     loop {
         let wanted = match wanted.recv().await {
@@ -50,7 +50,7 @@ async fn bring(rooms: &Rooms, wanted: &WantedRoom) {
     let me = rooms.me();
     for attempt in 1..=ATTEMPTS_MAX {
         let Some(source) = forwarding_room(rooms, wanted.by).await else { return };
-        let is_here = rooms.context().served.contains_key(&wanted.room);
+        let is_here = rooms.local().served().contains_key(&wanted.room);
         let moved = if is_here {
             Ok(())
         } else {
@@ -80,8 +80,8 @@ async fn bring(rooms: &Rooms, wanted: &WantedRoom) {
 /// before this node serves it.
 async fn forwarding_room(rooms: &Rooms, room: RoomKey) -> Option<ActorRef<RoomMessage>> {
     for check in 1..=SERVED_CHECKS_MAX {
-        let (name, actor) = rooms.context().rooms.get(&room).map(|room| (room.name.clone(), room.actor.clone()))?;
-        if rooms.context().served.contains_key(&name) {
+        let (name, actor) = rooms.local().rooms().get(&room).map(|room| (room.name.clone(), room.actor.clone()))?;
+        if rooms.local().served().contains_key(&name) {
             return Some(actor);
         }
         tokio::time::sleep(SERVED_PAUSE * check).await;

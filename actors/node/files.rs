@@ -11,7 +11,7 @@ impl Rooms {
     /// Recordings, chat files and reports of the cluster.
     #[must_use]
     pub fn objects(&self) -> &Arc<Objects> {
-        &self.context().objects
+        &self.objects
     }
 
     /// Stores a file in the chat of a room, on any node.

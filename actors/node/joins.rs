@@ -12,7 +12,6 @@ use starling_rooms::{Opened, RoomMessage, Session};
 use starling_runtime::calls::ask;
 use starling_runtime::clock;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Time limit of a join: longer than the placement of a room takes. Slower joins are refused as unavailable.
@@ -50,7 +49,7 @@ impl Rooms {
                 located => located?,
             };
 
-            let valid = if located.host == self.actors.context.me {
+            let valid = if located.host == self.node.me {
                 self.validate_here(join).await.map_err(OpenError::Join)
             } else {
                 relay::validate_remote(&self.relay, &located.host, join).await
@@ -69,7 +68,7 @@ impl Rooms {
     /// Checks whether a node would accept a new room.
     fn check_capacity(&self) -> Result<(), JoinError> {
         let view = Arc::clone(&self.view().borrow());
-        let full = self.actors.context.full();
+        let full = self.local().full();
         match obstacle(&view) {
             Some(why) => Err(full.unwrap_or(JoinError::NoCapacity { why })),
             None => match full {
@@ -117,10 +116,10 @@ impl Rooms {
                 located => located?,
             };
 
-            let result = if located.host == self.actors.context.me {
-                self.open_session(join, Some(located.epoch.clone()), self.actors.context.me.node_id.clone()).await
+            let result = if located.host == self.node.me {
+                self.open_session(join, Some(located.epoch.clone()), self.node.me.node_id.clone()).await
             } else {
-                relay::join_remote(&self.relay, &located, join, self.context().config.mobile_handover).await
+                relay::join_remote(&self.relay, &located, join, self.config.mobile_handover).await
             };
 
             match result {
@@ -138,7 +137,7 @@ impl Rooms {
         epoch: Option<Epoch>,
         signal_node: NodeId,
     ) -> Result<Opened, OpenError> {
-        if self.actors.context.closing.load(Ordering::Acquire) {
+        if self.local().is_closing() {
             return Err(OpenError::Join(closing()));
         }
 
@@ -177,12 +176,11 @@ impl Rooms {
         signal_node: &NodeId,
         busy: Option<JoinError>,
     ) -> Result<Surroundings, JoinError> {
-        let context = self.context();
-        let full = if join.parameters.reconnect { None } else { context.full().or(busy) };
-        let is_cut_off = context.backhauls.are_all_down();
+        let full = if join.parameters.reconnect { None } else { self.local().full().or(busy) };
+        let is_cut_off = self.backhauls.are_all_down();
         let surroundings =
-            Surroundings { is_cut_off, ..Surroundings::of(&context.cluster.view().borrow(), signal_node, full) };
-        let may_grow = surroundings.has_other_nodes && context.config.room.subroom_size > 0;
+            Surroundings { is_cut_off, ..Surroundings::of(&self.node.cluster.view().borrow(), signal_node, full) };
+        let may_grow = surroundings.has_other_nodes && self.config.room.subroom_size > 0;
 
         match &surroundings.full {
             Some(full) if !may_grow => Err(full.clone()),
@@ -225,7 +223,7 @@ impl Rooms {
     }
 
     fn may_create(&self, join: &Join) -> bool {
-        self.actors.context.config.room.auto_create || join.claims.video.room_create
+        self.config.room.auto_create || join.claims.video.room_create
     }
 
     pub(crate) fn hints(&self, join: &Join) -> RoomHints {
@@ -237,7 +235,7 @@ impl Rooms {
     /// Checks that do not need the room.
     fn check(&self, join: &Join) -> Result<(), JoinError> {
         let claims = &join.claims;
-        let limits = self.actors.context.config.limits.get();
+        let limits = self.config.limits.get();
         if !claims.video.room_join {
             return Err(JoinError::PermissionDenied);
         }

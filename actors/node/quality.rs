@@ -9,15 +9,18 @@ use std::collections::BTreeMap;
 impl Rooms {
     /// Media quality of the participants of a room on this node; `None` if there is no such room.
     pub async fn local_room_quality(&self, room: &RoomName) -> Option<Vec<ParticipantQuality>> {
-        let context = self.context();
         let actor = self.room(room).await?;
-        let key =
-            context.rooms.iter().find(|entry| entry.actor.get_id() == actor.get_id()).map(|entry| *entry.key())?;
+        let key = self
+            .local()
+            .rooms()
+            .iter()
+            .find(|entry| entry.actor.get_id() == actor.get_id())
+            .map(|entry| *entry.key())?;
         let sids: BTreeMap<_, _> =
-            context.peers.of_room(key).into_iter().map(|(peer, entry)| (peer, entry.sid)).collect();
+            self.local().peers().of_room(key).into_iter().map(|(peer, entry)| (peer, entry.sid)).collect();
 
         let mut participants: BTreeMap<String, ParticipantQuality> = BTreeMap::new();
-        for peer in context.peer_snapshots().await {
+        for peer in self.local().peer_snapshots().await {
             if let Some(sid) = sids.get(&peer.peer) {
                 let participant = participants.entry(sid.clone()).or_default();
                 participant.sid.clone_from(sid);

@@ -60,12 +60,12 @@ impl Rooms {
     pub async fn recordings(&self, filter: &EgressFilter) -> Result<Vec<lk::EgressInfo>, Unavailable> {
         in_time(async {
             loop {
-                let nodes = other_nodes(&*self.context().cluster);
+                let nodes = other_nodes(&*self.node.cluster);
                 let mut unsettled = self.complete_survey().await.unsettled();
                 unsettled.retain(|room| filter.room.is_empty() || *room == filter.room);
                 self.read_rooms(Vec::from_iter(unsettled)).await?;
                 let recordings = self.egress().recordings(filter).await?;
-                if nodes == other_nodes(&*self.context().cluster) {
+                if nodes == other_nodes(&*self.node.cluster) {
                     return Ok(recordings);
                 }
             }

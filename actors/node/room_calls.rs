@@ -88,8 +88,8 @@ impl Rooms {
         hints: &RoomHints,
     ) -> Result<RoomAnswer, CallFailure> {
         let deadline = route.deadline().into();
-        let is_here = self.context().served.contains_key(room);
-        let mut step = route.start(is_here.then(|| self.context().me.clone()), clock::now());
+        let is_here = self.local().served().contains_key(room);
+        let mut step = route.start(is_here.then(|| self.node.me.clone()), clock::now());
         let steps = async {
             loop {
                 let event = match step {
@@ -123,7 +123,7 @@ impl Rooms {
         call: RoomCall,
         attempt: Attempt,
     ) -> Result<CallEvent, CallFailure> {
-        if *host == self.context().me {
+        if *host == self.node.me {
             return Ok(CallEvent::Replied(self.perform_attempt(room, call, attempt).await));
         }
         relay::send_attempt(&self.relay, host, room, call, attempt).await.map_err(|error| {
@@ -145,7 +145,7 @@ impl Rooms {
 
     /// After a stall, a room of this node counts only if all other nodes confirm that they do not host it.
     async fn may_be_replaced(&self, room: &RoomName) -> bool {
-        let me = &self.context().me;
+        let me = &self.node.me;
         self.stalls.beat(clock::now())
             && !self.survey(Some(room)).await.is_some_and(|survey| survey.has_no_other_host(room, me))
     }
@@ -201,10 +201,9 @@ impl Rooms {
 
     /// Waits until the directory node has forgotten a closed room, which it would start again if this node died.
     async fn await_unregistered(&self, room: &RoomName, closed: &ActorRef<RoomMessage>) {
-        let context = self.context();
-        let is_reopened = || context.served.get(room).is_some_and(|actor| actor.get_id() != closed.get_id());
+        let is_reopened = || self.local().served().get(room).is_some_and(|actor| actor.get_id() != closed.get_id());
         while !is_reopened()
-            && self.locate_room(room, RoomHints::default(), false, None).await.is_ok_and(|it| it.host == context.me)
+            && self.locate_room(room, RoomHints::default(), false, None).await.is_ok_and(|it| it.host == self.node.me)
         {
             sleep(UNREGISTER_POLL_INTERVAL).await;
         }

@@ -114,7 +114,7 @@ impl Rooms {
         let asked = ids(view.living());
         let ask = async |node: &MemberId| match view.alive(node)?.link {
             LinkState::Own => self.holdings(name.cloned()).await,
-            LinkState::Up => relay::held_rooms(&*self.context().cluster, node, name.cloned()).await,
+            LinkState::Up => relay::held_rooms(&*self.node.cluster, node, name.cloned()).await,
             LinkState::Down | LinkState::Closed | LinkState::Silent | LinkState::Unresponsive => None,
         };
         Survey::of(&view, call_all(&asked, &ask).await.answered.into_iter().collect())

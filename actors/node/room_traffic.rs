@@ -16,13 +16,13 @@ impl Rooms {
     pub(crate) async fn report_room_traffic(&self) {
         loop {
             tokio::time::sleep(SAMPLE_INTERVAL).await;
-            if self.context().participants.is_empty() || self.view().borrow().members.len() < 2 {
+            if self.local().participants().is_empty() || self.view().borrow().members.len() < 2 {
                 continue;
             }
 
-            let samples = self.context().link_samples().await;
+            let samples = self.local().link_samples().await;
             let mut by_room: BTreeMap<RoomKey, Vec<LinkSample>> = BTreeMap::new();
-            for participant in &self.context().participants {
+            for participant in self.local().participants() {
                 let measured = participant.peers.iter().filter_map(|peer| samples.get(peer));
                 by_room.entry(participant.room).or_default().extend(measured);
             }
@@ -30,7 +30,7 @@ impl Rooms {
             let served = self.served();
             by_room.retain(|key, samples| served.contains(key) && !samples.is_empty());
             let rooms = by_room.into_iter().filter_map(|(key, samples)| {
-                let room = self.context().rooms.get(&key)?;
+                let room = self.local().rooms().get(&key)?;
                 Some((room.name.clone(), traffic(&samples, room.noticing.load(Ordering::Relaxed) > 0)))
             });
             self.tell_placement(Input::Traffic(rooms.collect()));

@@ -12,6 +12,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use ractor::ActorRef;
 use starling_agents::Agents;
+use starling_backhaul::Backhauls;
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
@@ -23,19 +24,21 @@ use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, Room
 use starling_protocol::RoomName;
 use starling_protocol::id::NodeId;
 use starling_revocation::Revocations;
-use starling_room_logic::{JoinError, MemberLosses, RoomSettings, RoomsSnapshot};
+use starling_room_logic::{JoinError, MemberLosses, RoomSettings, RoomsConfig, RoomsSnapshot};
 use starling_rooms::{
-    NodeContext, PLACEMENT_TIMEOUT, PlacementMessage, RelocateError, RoomActors, RoomMessage, StartError,
-    SupervisorMessage,
+    LocalRooms, PLACEMENT_TIMEOUT, PlacementMessage, RelocateError, RoomActors, RoomMessage, RoomsArguments,
+    StartError, SupervisorMessage,
 };
+use starling_runtime::ThisNode;
 use starling_runtime::calls::{Unavailable, ask, ask_within};
 use starling_runtime::clock;
+use starling_runtime::ids::{Ids, Numbers};
 use starling_runtime::journal::Journal;
 use starling_runtime::service::Routes;
 use starling_storage::Storage;
+use starling_webhooks::Webhooks;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::{SetOnce, mpsc, watch};
 use tokio::task::AbortHandle;
@@ -48,6 +51,13 @@ const SHUTDOWN_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// Rooms of this node, and access to the rooms of all other nodes. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Rooms {
+    pub(crate) config: Arc<RoomsConfig>,
+    pub(crate) node: ThisNode,
+    pub(crate) media: MediaPlane,
+    pub(crate) objects: Arc<Objects>,
+    revocations: Arc<Revocations>,
+    pub(crate) webhooks: Arc<Webhooks>,
+    pub(crate) backhauls: Arc<Backhauls>,
     pub(crate) actors: RoomActors,
     egress: Egress,
     agents: Agents,
@@ -111,11 +121,40 @@ impl Rooms {
             tokio::spawn(maintain_storage(Arc::clone(&objects), node, Arc::clone(&started))).abort_handle();
 
         start_tables(&storage);
-        let actors = RoomActors::start(config, media, events, Arc::clone(&cluster), objects).await?;
-        let egress = Egress::start(Arc::clone(&actors.context), egress).await?;
-        let agents = Agents::start(Arc::clone(&actors.context)).await?;
+        let config = Arc::new(config);
+        let node = ThisNode::start(Arc::clone(&cluster));
+        let numbers = Numbers::with_track_base(Ids::random().seed());
+        let webhooks =
+            Arc::new(Webhooks::new(Arc::clone(&cluster), Arc::clone(&node.reach), numbers.clone(), &storage));
+        let backhauls = Arc::new(Backhauls::new(Arc::clone(&cluster), media.clone()));
+        let revocations = Revocations::start(Arc::clone(&cluster), &storage).await;
+
+        let actors = RoomActors::start(RoomsArguments {
+            config: Arc::clone(&config),
+            node: node.clone(),
+            media: media.clone(),
+            events,
+            numbers,
+            objects: Arc::clone(&objects),
+            revocations: Arc::clone(&revocations),
+            webhooks: Arc::clone(&webhooks),
+            backhauls: Arc::clone(&backhauls),
+        })
+        .await?;
+
+        let local = &actors.context;
+        let webhook_urls = config.webhook_urls.clone();
+        let egress = Egress::start(egress, node.clone(), Arc::clone(&objects), Arc::clone(local), webhook_urls).await?;
+        let agents = Agents::start(Arc::clone(&config), node.clone(), Arc::clone(local)).await?;
 
         let rooms = Self {
+            config,
+            node,
+            media,
+            objects,
+            revocations,
+            webhooks,
+            backhauls,
             actors,
             egress,
             agents,
@@ -173,22 +212,22 @@ impl Rooms {
     /// [`Rooms::others_take_rooms`], the node must have left its cluster before, so that clients find their rooms on
     /// other nodes.
     pub async fn shutdown(&self) {
-        self.actors.context.closing.store(true, Ordering::Release);
+        self.local().close();
         self.revocations().stop();
 
         self.relay.redirect_clients();
         ask(&self.actors.supervisor, |reply| SupervisorMessage::Shutdown { reply }).await;
-        let storage = &self.actors.context.storage;
+        let storage = self.storage();
 
         let sessions_and_recorders = async {
             for _ in 0..SHUTDOWN_CHECKS_MAX {
-                if !self.actors.context.has_sessions() && self.objects().is_idle() {
+                if !self.local().has_sessions() && self.objects().is_idle() {
                     break;
                 }
                 tokio::time::sleep(SHUTDOWN_CHECK_INTERVAL).await;
             }
             self.egress.shutdown().await;
-            self.logs.finish(self.context()).await;
+            self.logs.finish(self).await;
         };
         tokio::join!(sessions_and_recorders, storage.abort_uploads());
 
@@ -201,7 +240,7 @@ impl Rooms {
     /// Returns whether another node accepts the rooms that are still here.
     #[must_use]
     pub fn others_take_rooms(&self) -> bool {
-        self.actors.context.others_take_rooms()
+        self.local().others_take_rooms()
     }
 
     /// State of this node's rooms.
@@ -222,7 +261,7 @@ impl Rooms {
 
     /// Rooms of the whole cluster, from all living members that answer in time.
     pub async fn cluster_rooms(&self) -> RoomsSnapshot {
-        relay::cluster_rooms(Arc::clone(&self.actors.context.cluster), self.snapshot().await).await
+        relay::cluster_rooms(Arc::clone(&self.node.cluster), self.snapshot().await).await
     }
 
     /// Numbers of sessions that cross a link: those with their WebSocket here, and those with their room here.
@@ -236,7 +275,7 @@ impl Rooms {
     /// # Errors
     /// [`RelocateError`] if the room or worker does not exist, or the worker's queue is full.
     pub async fn relocate(&self, name: &RoomName, worker: usize) -> Result<Relocation, RelocateError> {
-        if worker >= self.actors.context.media.worker_count() {
+        if worker >= self.media.worker_count() {
             return Err(RelocateError::NoWorker { worker });
         }
         let room = self.room(name).await.ok_or(RelocateError::NoRoom)?;
@@ -260,13 +299,13 @@ impl Rooms {
     /// Id of this node.
     #[must_use]
     pub fn me(&self) -> NodeId {
-        self.actors.context.me.node_id.clone()
+        self.node.me.node_id.clone()
     }
 
     /// Journal of this node's events, for operators.
     #[must_use]
     pub fn journal(&self) -> &Journal {
-        &self.actors.context.journal
+        &self.node.journal
     }
 
     /// Recordings of the cluster.
@@ -283,7 +322,7 @@ impl Rooms {
 
     /// Subscribes to the members of the cluster.
     pub fn view(&self) -> watch::Receiver<Arc<View>> {
-        self.actors.context.cluster.view()
+        self.node.cluster.view()
     }
 
     /// The longest time by which the runtime was late for a timer since the last call.
@@ -292,9 +331,34 @@ impl Rooms {
         self.stalls.take_lag()
     }
 
-    /// State that all actors of this node share.
-    pub fn context(&self) -> &Arc<NodeContext> {
+    /// The rooms and participants that run on this node.
+    #[must_use]
+    pub fn local(&self) -> &Arc<LocalRooms> {
         &self.actors.context
+    }
+
+    /// This node in its cluster.
+    #[must_use]
+    pub fn node(&self) -> &ThisNode {
+        &self.node
+    }
+
+    /// Settings of the rooms.
+    #[must_use]
+    pub fn config(&self) -> &RoomsConfig {
+        &self.config
+    }
+
+    /// Database, folders and bucket.
+    #[must_use]
+    pub fn storage(&self) -> &Arc<Storage> {
+        &self.objects.storage
+    }
+
+    /// Webhook events on their way to the sender, and those that outlast their room.
+    #[must_use]
+    pub fn webhooks(&self) -> &Arc<Webhooks> {
+        &self.webhooks
     }
 
     /// Finds the host of a room after `failed_host` did not answer.
@@ -312,7 +376,7 @@ impl Rooms {
     }
 
     pub(crate) fn region(&self) -> String {
-        self.actors.context.config.node.region.clone()
+        self.config.node.region.clone()
     }
 
     /// While clients may not reach this node, sessions wait briefly for their rooms to leave it.
@@ -333,7 +397,7 @@ impl Rooms {
         create: bool,
         failed_host: Option<MemberId>,
     ) -> Result<Located, JoinError> {
-        if self.actors.context.closing.load(Ordering::Acquire) {
+        if self.local().is_closing() {
             return Err(closing());
         }
 
@@ -343,7 +407,7 @@ impl Rooms {
             Some(Ok(located)) => Ok(located),
             Some(Err(LocateError::NotFound)) => Err(JoinError::RoomNotFound),
             Some(Err(LocateError::NoCapacity { why })) => {
-                Err(self.actors.context.full().unwrap_or(JoinError::NoCapacity { why }))
+                Err(self.local().full().unwrap_or(JoinError::NoCapacity { why }))
             }
             Some(Err(LocateError::Unavailable { why })) => Err(JoinError::Unavailable { reason: why.into() }),
             None => Err(JoinError::Unavailable { reason: "the placement does not answer".into() }),
@@ -353,7 +417,7 @@ impl Rooms {
     /// Tokens and meeting links that every node refuses.
     #[must_use]
     pub fn revocations(&self) -> &Arc<Revocations> {
-        &self.context().revocations
+        &self.revocations
     }
 
     /// Removes the attendance and content of the rooms that have ended from this node's database.
@@ -361,12 +425,12 @@ impl Rooms {
     /// # Errors
     /// [`Unavailable`] if the storage fails, and while the node looks for the rooms of its previous process.
     pub async fn close_room_logs(&self) -> Result<(), Unavailable> {
-        self.logs.close_ended(self.context()).await
+        self.logs.close_ended(self).await
     }
 
     /// The room settings with this name; without a name, none.
     pub(crate) fn preset(&self, name: &str) -> Result<Option<&RoomSettings>, JoinError> {
-        let settings = if name.is_empty() { None } else { self.actors.context.config.room.presets.get(name) };
+        let settings = if name.is_empty() { None } else { self.config.room.presets.get(name) };
         if settings.is_none() && !name.is_empty() {
             Err(JoinError::UnknownPreset { name: name.into() })
         } else {
@@ -379,13 +443,13 @@ async fn maintain_storage(objects: Arc<Objects>, node: NodeId, rooms: Arc<SetOnc
     let started = Arc::clone(&rooms);
     let logs = async {
         let rooms = started.wait().await;
-        let recovery = room_logs::recover(rooms.context(), |name| rooms.list_rooms(vec![name.into()])).await;
+        let recovery = room_logs::recover(rooms, |name| rooms.list_rooms(vec![name.into()])).await;
         let recovery = async {
             recovery.await;
             // The cell is empty: it is set only here.
             let _ = rooms.logs.recovered.set(());
         };
-        tokio::join!(recovery, rooms.logs.run(rooms.context()));
+        tokio::join!(recovery, rooms.logs.run(rooms));
     };
 
     let running_rooms: RunningRooms = Box::new(move || {

@@ -23,7 +23,7 @@ impl Rooms {
 
         let hints = RoomHints { max_participants: request.max_participants, region: self.region() };
         // Nodes of 0.3.0 require an epoch. Each attempt sets the one that placement has named.
-        let epoch = Epoch { counter: 0, decider: self.context().me.clone() };
+        let epoch = Epoch { counter: 0, decider: self.node.me.clone() };
         let call = RoomCall::Create { request: Blob::of(&request), epoch };
         let unavailable = |reason: String| JoinError::Unavailable { reason: reason.into() };
         match self.route_call(RoomName::from_ref(&request.name), call, &hints).await {

@@ -23,12 +23,11 @@ pub(crate) const REATTACH_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 impl Rooms {
     /// Continues a session whose room has moved to another node; `None` if the client has to resume.
     pub async fn follow_session(&self, successor: &Successor) -> Option<Session> {
-        if successor.host != self.context().me {
+        if successor.host != self.node.me {
             let attached = relay::attach_remote(&self.relay, successor);
             return tokio::time::timeout(ATTACH_TIMEOUT, attached).await.ok()?.ok();
         }
-        self.attach_websocket(&successor.room, &successor.sid, successor.ticket, self.context().me.node_id.clone())
-            .await
+        self.attach_websocket(&successor.room, &successor.sid, successor.ticket, self.node.me.node_id.clone()).await
     }
 
     /// Asks the hosts of all sessions with a WebSocket at this node to detach them. Each session answers with
@@ -64,7 +63,7 @@ impl Rooms {
         ticket: u64,
         signal_node: NodeId,
     ) -> Option<Session> {
-        let room = self.context().served.get(room).map(|entry| entry.clone())?;
+        let room = self.local().served().get(room).map(|entry| entry.clone())?;
         let sid = sid.to_owned();
         ask_within(&room, ATTACH_TIMEOUT, |reply| RoomMessage::AttachWebSocket { sid, ticket, signal_node, reply })
             .await
@@ -73,7 +72,7 @@ impl Rooms {
 
     /// Finds the session of a client whose host is lost, if it continues at this node.
     pub async fn find_successor(&self, room: &RoomName, sid: String) -> SuccessorAnswer {
-        let Some(room) = self.context().served.get(room).map(|entry| entry.clone()) else {
+        let Some(room) = self.local().served().get(room).map(|entry| entry.clone()) else {
             return SuccessorAnswer::Wait;
         };
         let message = |reply| RoomMessage::Checkpoint(CheckpointStep::Successor { sid, reply });

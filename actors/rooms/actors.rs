@@ -6,8 +6,8 @@ use crate::continuity::replication::message::ReplicaStoreMessage;
 use crate::continuity::replication::replica_store::{ReplicaStoreActor, ReplicaStoreArguments};
 use crate::error::StartError;
 use crate::join_notes::JoinNotes;
+use crate::local_rooms::{Failures, LocalRooms};
 use crate::media_event_router;
-use crate::node_context::{Failures, NodeContext};
 use crate::participant::message::ParticipantMessage;
 use crate::peers::Peers;
 use crate::placement::actor::{PlacementActor, PlacementArguments};
@@ -20,7 +20,6 @@ use dashmap::DashMap;
 use futures_util::future::BoxFuture;
 use ractor::{Actor, ActorRef};
 use starling_backhaul::Backhauls;
-use starling_cluster::messaging::ClusterHandle;
 use starling_media::command::MediaEvent;
 use starling_media::worker::MediaPlane;
 use starling_objects::Objects;
@@ -28,11 +27,10 @@ use starling_placement::PlacementSettings;
 use starling_protocol::RoomName;
 use starling_revocation::Revocations;
 use starling_room_logic::{HeldRoom, RoomsConfig};
+use starling_runtime::ThisNode;
 use starling_runtime::calls::ask;
-use starling_runtime::ids::{Ids, Numbers};
+use starling_runtime::ids::Numbers;
 use starling_runtime::inspection::InspectedActor;
-use starling_runtime::journal::Journal;
-use starling_runtime::reach::SharedReach;
 use starling_webhooks::Webhooks;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
@@ -46,11 +44,34 @@ const DEPARTURES_MAX: usize = 1_024;
 /// Actions in breakout rooms that may wait; beyond the limit the oldest are lost.
 const BREAKOUT_COMMANDS_MAX: usize = 4_096;
 
+/// The settings and services with which the rooms run.
+#[derive(Debug)]
+pub struct RoomsArguments {
+    /// Settings of the rooms.
+    pub config: Arc<RoomsConfig>,
+    /// This node in its cluster.
+    pub node: ThisNode,
+    /// The media workers.
+    pub media: MediaPlane,
+    /// Their events.
+    pub events: mpsc::Receiver<MediaEvent>,
+    /// Numbers for new rooms, peers and tracks.
+    pub numbers: Numbers,
+    /// Recordings, chat files and reports.
+    pub objects: Arc<Objects>,
+    /// Revoked tokens and withdrawn links.
+    pub revocations: Arc<Revocations>,
+    /// Webhook events on their way to the sender, and those that outlast their room.
+    pub webhooks: Arc<Webhooks>,
+    /// Media from and to other nodes.
+    pub backhauls: Arc<Backhauls>,
+}
+
 /// The actors of this node's rooms. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct RoomActors {
     /// State that they share.
-    pub context: Arc<NodeContext>,
+    pub context: Arc<LocalRooms>,
     /// Starts and supervises the rooms.
     pub supervisor: ActorRef<SupervisorMessage>,
     /// Finds and assigns the hosts of rooms.
@@ -76,40 +97,24 @@ impl RoomActors {
     ///
     /// # Errors
     /// [`StartError`] if an actor does not start.
-    pub fn start(
-        config: RoomsConfig,
-        media: MediaPlane,
-        events: mpsc::Receiver<MediaEvent>,
-        cluster: Arc<dyn ClusterHandle>,
-        objects: Arc<Objects>,
-    ) -> BoxFuture<'static, Result<Self, StartError>> {
+    pub fn start(arguments: RoomsArguments) -> BoxFuture<'static, Result<Self, StartError>> {
         // Boxed, so that the actors are compiled in this crate only, and not again in every crate that starts them.
-        Box::pin(Self::start_actors(config, media, events, cluster, objects))
+        Box::pin(Self::start_actors(arguments))
     }
 
-    async fn start_actors(
-        config: RoomsConfig,
-        media: MediaPlane,
-        events: mpsc::Receiver<MediaEvent>,
-        cluster: Arc<dyn ClusterHandle>,
-        objects: Arc<Objects>,
-    ) -> Result<Self, StartError> {
+    async fn start_actors(arguments: RoomsArguments) -> Result<Self, StartError> {
+        let RoomsArguments { config, node, media, events, numbers, objects, revocations, webhooks, backhauls } =
+            arguments;
+        let ThisNode { me, cluster, reach, journal } = node;
         let settings =
             PlacementSettings { rooms_max: config.limits.get().rooms, rebalance_percent: config.rebalance_percent };
-        let me = cluster.view().borrow().me.clone();
-        let numbers = Numbers::with_track_base(Ids::random().seed());
-        let reach = SharedReach::start(cluster.view());
-        let webhooks =
-            Arc::new(Webhooks::new(Arc::clone(&cluster), Arc::clone(&reach), numbers.clone(), &objects.storage));
-        let backhauls = Backhauls::new(Arc::clone(&cluster), media.clone());
-        let revocations = Revocations::start(Arc::clone(&cluster), &objects.storage).await;
 
-        let context = Arc::new(NodeContext {
-            config: Arc::new(config),
+        let context = Arc::new(LocalRooms {
+            config,
             media,
             cluster: Arc::clone(&cluster),
             reach,
-            journal: Arc::new(Journal::new(me.node_id.clone())),
+            journal,
             me,
             failures: Failures::default(),
             egress: OnceLock::new(),
@@ -118,10 +123,8 @@ impl RoomActors {
             wanted_rooms: broadcast::Sender::new(WANTED_ROOMS_MAX),
             departures: broadcast::Sender::new(DEPARTURES_MAX),
             breakout_commands: broadcast::Sender::new(BREAKOUT_COMMANDS_MAX),
-            storage: Arc::clone(&objects.storage),
             objects,
             revocations,
-            recordings: watch::Sender::default(),
             closing: AtomicBool::new(false),
             numbers,
             peers: Peers::default(),

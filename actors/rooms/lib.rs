@@ -8,8 +8,8 @@ mod actors;
 mod continuity;
 mod error;
 mod join_notes;
+mod local_rooms;
 mod media_event_router;
-mod node_context;
 mod participant;
 mod peers;
 mod placement;
@@ -20,11 +20,11 @@ mod supervisor;
 #[cfg(test)]
 mod tests;
 
-pub use actors::RoomActors;
+pub use actors::{RoomActors, RoomsArguments};
 pub use continuity::migration::session_migration::DETACHED_MAX;
 pub use error::{RelocateError, StartError};
 pub use join_notes::{JoinNote, JoinNotes};
-pub use node_context::{BreakoutCommand, NodeContext, WantedRoom};
+pub use local_rooms::{BreakoutCommand, LocalRooms, WantedRoom};
 pub use placement::actor::PLACEMENT_TIMEOUT;
 pub use placement::message::PlacementMessage;
 pub use room::message::{CheckpointStep, RoomMessage};

@@ -1,11 +1,11 @@
-//! State that all actors of a node share, with tables that lead from ids of the media plane and of actors to rooms and
+//! State that the actors of all rooms on a node share, with tables that lead from ids of the media plane and of actors to rooms and
 //! participants. The event router reads the tables for each media event, and the supervisor when an actor has ended. The
 //! state of a room or participant is in its actor.
 
 use crate::continuity::checkpoint::checkpoints::Checkpoints;
 use crate::continuity::former_peers::FormerPeers;
 use crate::continuity::migration::datagram_relay::DatagramRelays;
-use crate::join_notes::JoinNotes;
+use crate::join_notes::{JoinNote, JoinNotes};
 use crate::participant::message::ParticipantMessage;
 use crate::peers::Peers;
 use crate::room::message::RoomMessage;
@@ -13,28 +13,29 @@ use dashmap::DashMap;
 use parking_lot::Mutex;
 use ractor::{ActorId, ActorRef, DerivedActorRef};
 use starling_backhaul::Backhauls;
-use starling_cluster::member::{MemberId, RecordingLoad};
+use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
 use starling_media::command::{LinkSample, MediaCommand, PeerSnapshot};
 use starling_media::id::{PeerId, RoomKey};
-use starling_media::worker::{MediaPlane, SendCommandError};
+use starling_media::worker::{Capture, MediaPlane, SendCommandError};
 use starling_meeting::BreakoutEffect;
 use starling_objects::Objects;
 use starling_protocol::livekit as lk;
 use starling_protocol::subroom::public_name;
 use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_revocation::Revocations;
-use starling_room_logic::{AgentCommand, AgentKind, EgressCommand, JoinError, PendingWebhook, RoomInput, RoomsConfig};
+use starling_room_logic::{
+    AgentCommand, AgentEvent, AgentKind, EgressCommand, JoinError, PendingWebhook, RoomInput, RoomsConfig,
+};
 use starling_runtime::blob::Blob;
 use starling_runtime::ids::Numbers;
 use starling_runtime::journal::Journal;
 use starling_runtime::reach::SharedReach;
-use starling_storage::Storage;
 use starling_webhooks::Webhooks;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::{broadcast, oneshot, watch};
 use tokio::time::timeout;
 
@@ -48,73 +49,67 @@ pub struct Failures {
     pub rooms: AtomicU64,
     /// Participant actors.
     pub participants: AtomicU64,
-    /// Recorders.
-    pub recorders: AtomicU64,
 }
 
-/// State and services that all actors of this node share.
+/// The rooms and participants that run on this node.
 #[derive(Debug)]
-pub struct NodeContext {
+pub struct LocalRooms {
     /// Settings of the rooms.
-    pub config: Arc<RoomsConfig>,
+    pub(crate) config: Arc<RoomsConfig>,
     /// The media workers.
-    pub media: MediaPlane,
+    pub(crate) media: MediaPlane,
     /// Id of this process of the node.
-    pub me: MemberId,
+    pub(crate) me: MemberId,
     /// Messaging with other nodes.
-    pub cluster: Arc<dyn ClusterHandle>,
+    pub(crate) cluster: Arc<dyn ClusterHandle>,
     /// Which nodes own jobs, and which are lost.
-    pub reach: Arc<SharedReach>,
+    pub(crate) reach: Arc<SharedReach>,
     /// Recent events for operators.
-    pub journal: Arc<Journal>,
+    pub(crate) journal: Arc<Journal>,
     /// The peers of retired rooms.
     pub(crate) former_peers: Mutex<FormerPeers>,
     /// Counters of failed actors.
-    pub failures: Failures,
+    pub(crate) failures: Failures,
     /// The egress service of this node; set once it runs.
-    pub egress: OnceLock<DerivedActorRef<EgressCommand>>,
+    pub(crate) egress: OnceLock<DerivedActorRef<EgressCommand>>,
     /// The agent service of this node; set once it runs.
-    pub agents: OnceLock<DerivedActorRef<AgentCommand>>,
+    pub(crate) agents: OnceLock<DerivedActorRef<AgentCommand>>,
     /// Kinds of agents for which the cluster has workers.
-    pub agent_kinds: watch::Sender<Arc<BTreeSet<AgentKind>>>,
+    pub(crate) agent_kinds: watch::Sender<Arc<BTreeSet<AgentKind>>>,
     /// Rooms that have to move to this node.
-    pub wanted_rooms: broadcast::Sender<WantedRoom>,
+    pub(crate) wanted_rooms: broadcast::Sender<WantedRoom>,
     /// Room and identity of each session that ends.
-    pub departures: broadcast::Sender<(RoomName, ParticipantIdentity)>,
+    pub(crate) departures: broadcast::Sender<(RoomName, ParticipantIdentity)>,
     /// Actions of meetings in their breakout rooms.
-    pub breakout_commands: broadcast::Sender<BreakoutCommand>,
-    /// Database, folders and bucket.
-    pub storage: Arc<Storage>,
+    pub(crate) breakout_commands: broadcast::Sender<BreakoutCommand>,
     /// Recordings, chat files and reports.
-    pub objects: Arc<Objects>,
+    pub(crate) objects: Arc<Objects>,
     /// Revoked tokens and withdrawn links.
-    pub revocations: Arc<Revocations>,
-    /// Recording load of this node, as last reported by its egress actor.
-    pub recordings: watch::Sender<RecordingLoad>,
+    pub(crate) revocations: Arc<Revocations>,
     /// Whether the node is shutting down. It accepts no joins then.
-    pub closing: AtomicBool,
+    pub(crate) closing: AtomicBool,
     /// Numbers for new rooms, peers and tracks.
-    pub numbers: Numbers,
+    pub(crate) numbers: Numbers,
     /// Peers of the media workers.
-    pub peers: Peers,
+    pub(crate) peers: Peers,
     /// Recent joins and resumes.
-    pub join_notes: JoinNotes,
+    pub(crate) join_notes: JoinNotes,
     /// Rooms with an actor, also those that have moved away.
-    pub rooms: DashMap<RoomKey, RoomEntry>,
+    pub(crate) rooms: DashMap<RoomKey, RoomEntry>,
     /// Rooms that this node serves, by name. Rooms that moved to another node remain only in `rooms`.
-    pub served: DashMap<RoomName, ActorRef<RoomMessage>>,
+    pub(crate) served: DashMap<RoomName, ActorRef<RoomMessage>>,
     /// Messages between roots and subrooms that wait in mailboxes.
-    pub subroom_messages: Arc<AtomicUsize>,
+    pub(crate) subroom_messages: Arc<AtomicUsize>,
     /// Participants of all rooms.
-    pub participants: DashMap<ActorId, ParticipantEntry>,
+    pub(crate) participants: DashMap<ActorId, ParticipantEntry>,
     /// Datagrams of clients that still use the address of the former host.
-    pub datagram_relays: DatagramRelays,
+    pub(crate) datagram_relays: DatagramRelays,
     /// Session checkpoints of other nodes' rooms.
-    pub checkpoints: Checkpoints,
+    pub(crate) checkpoints: Checkpoints,
     /// Webhook events on their way to the sender, and those that outlast their room.
-    pub webhooks: Arc<Webhooks>,
+    pub(crate) webhooks: Arc<Webhooks>,
     /// Media from and to other nodes.
-    pub backhauls: Backhauls,
+    pub(crate) backhauls: Arc<Backhauls>,
 }
 
 /// Action of a meeting in one of its breakout rooms, or in the main room.
@@ -170,7 +165,96 @@ pub struct ParticipantEntry {
     pub peers: BTreeSet<PeerId>,
 }
 
-impl NodeContext {
+impl LocalRooms {
+    /// Rooms with an actor, also those that have moved away.
+    pub fn rooms(&self) -> &DashMap<RoomKey, RoomEntry> {
+        &self.rooms
+    }
+
+    /// Rooms that this node serves, by name.
+    pub fn served(&self) -> &DashMap<RoomName, ActorRef<RoomMessage>> {
+        &self.served
+    }
+
+    /// Participants of all rooms.
+    pub fn participants(&self) -> &DashMap<ActorId, ParticipantEntry> {
+        &self.participants
+    }
+
+    /// Peers of the media workers.
+    pub fn peers(&self) -> &Peers {
+        &self.peers
+    }
+
+    /// Datagrams of clients that still use the address of the former host.
+    pub fn datagram_relays(&self) -> &DatagramRelays {
+        &self.datagram_relays
+    }
+
+    /// Counters of failed actors.
+    pub fn failures(&self) -> &Failures {
+        &self.failures
+    }
+
+    /// The joins and resumes since the last call.
+    pub fn take_join_notes(&self) -> impl IntoIterator<Item = JoinNote> + use<> {
+        self.join_notes.take()
+    }
+
+    /// Subscribes to the rooms that have to move to this node.
+    pub fn wanted_rooms(&self) -> broadcast::Receiver<WantedRoom> {
+        self.wanted_rooms.subscribe()
+    }
+
+    /// Subscribes to the room and identity of each session that ends.
+    pub fn departures(&self) -> broadcast::Receiver<(RoomName, ParticipantIdentity)> {
+        self.departures.subscribe()
+    }
+
+    /// Subscribes to the actions of meetings in their breakout rooms.
+    pub fn breakout_commands(&self) -> broadcast::Receiver<BreakoutCommand> {
+        self.breakout_commands.subscribe()
+    }
+
+    /// Refuses joins from now on.
+    pub fn close(&self) {
+        self.closing.store(true, Ordering::Release);
+    }
+
+    /// Whether [`Self::close`] was called.
+    pub fn is_closing(&self) -> bool {
+        self.closing.load(Ordering::Acquire)
+    }
+
+    /// Sets the receiver of the rooms' commands for recordings. Only the first call counts.
+    pub fn connect_egress(&self, service: DerivedActorRef<EgressCommand>) {
+        self.egress.get_or_init(|| service);
+    }
+
+    /// Sets the receiver of the rooms' commands for agents. Only the first call counts.
+    pub fn connect_agents(&self, service: DerivedActorRef<AgentCommand>) {
+        self.agents.get_or_init(|| service);
+    }
+
+    /// Sends the kinds of agents for which the cluster has workers to all rooms, also to those that start later.
+    pub fn set_agent_kinds(&self, kinds: &Arc<BTreeSet<AgentKind>>) {
+        self.agent_kinds.send_replace(Arc::clone(kinds));
+        for room in &self.rooms {
+            let _ = room.actor.cast(RoomMessage::Input(RoomInput::Agent(AgentEvent::Kinds(Arc::clone(kinds)))));
+        }
+    }
+
+    /// Opens the peer of a recorder. Packet times are relative to `started`.
+    pub fn open_recorder(
+        &self,
+        worker: usize,
+        room: RoomKey,
+        started: Instant,
+    ) -> Result<(PeerId, Capture), SendCommandError> {
+        let peer = self.numbers.peer();
+        Ok((peer, self.media.record(worker, peer, room, started)?))
+    }
+
     /// Sends a command to a media worker. Refused commands are counted.
     pub fn send(&self, worker: usize, command: MediaCommand) -> Result<(), SendCommandError> {
         self.media.send(worker, command).inspect_err(|error| {
@@ -180,14 +264,14 @@ impl NodeContext {
     }
 
     /// Sends a message to the egress service, which runs as long as the rooms.
-    pub fn send_to_egress(&self, command: EgressCommand) {
+    pub(crate) fn send_to_egress(&self, command: EgressCommand) {
         if let Some(egress) = self.egress.get() {
             let _ = egress.send_message(command);
         }
     }
 
     /// Sends a message to the agent service, which runs as long as the rooms.
-    pub fn send_to_agents(&self, command: AgentCommand) {
+    pub(crate) fn send_to_agents(&self, command: AgentCommand) {
         if let Some(agents) = self.agents.get() {
             let _ = agents.send_message(command);
         }
@@ -268,7 +352,7 @@ impl NodeContext {
     }
 
     /// Removes a participant actor from the tables and ends its peers. A client that `may_resume` gets no DTLS alert.
-    pub fn forget_participant(&self, id: ActorId, may_resume: bool) -> Option<ParticipantEntry> {
+    pub(crate) fn forget_participant(&self, id: ActorId, may_resume: bool) -> Option<ParticipantEntry> {
         let (_, participant) = self.participants.remove(&id)?;
         for (peer, entry) in participant.peers.iter().filter_map(|peer| Some((*peer, self.peers.remove(*peer)?))) {
             let command = if may_resume { MediaCommand::DropPeer { peer } } else { MediaCommand::ClosePeer { peer } };

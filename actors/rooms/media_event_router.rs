@@ -1,6 +1,6 @@
 //! Router of media events: passes each event to the room or participant that it concerns.
 
-use crate::node_context::NodeContext;
+use crate::local_rooms::LocalRooms;
 use crate::participant::message::ParticipantMessage;
 use crate::room::message::{MigrationStep, RoomMessage};
 use crate::session::Admission;
@@ -20,14 +20,14 @@ pub(crate) const ROOM_DATA_WAITING_MAX: usize = 8_192;
 const ROOM_RELIABLE_WAITING_MAX: usize = 65_536;
 
 /// Runs until the media workers end.
-pub(crate) async fn run(context: Arc<NodeContext>, mut events: mpsc::Receiver<MediaEvent>) {
+pub(crate) async fn run(context: Arc<LocalRooms>, mut events: mpsc::Receiver<MediaEvent>) {
     while let Some(event) = events.recv().await {
         route(&context, event);
     }
 }
 
 /// Passes on one event. Sending fails only for actors that have ended; their events are obsolete.
-fn route(context: &NodeContext, event: MediaEvent) {
+fn route(context: &LocalRooms, event: MediaEvent) {
     match event {
         MediaEvent::Speakers { room, levels } => context.send_to_room(room, RoomInput::Speakers(levels)),
         MediaEvent::Barrier { room } => {
@@ -62,7 +62,7 @@ fn route(context: &NodeContext, event: MediaEvent) {
     }
 }
 
-fn to_participant(context: &NodeContext, peer: PeerId, event: MediaEvent) {
+fn to_participant(context: &LocalRooms, peer: PeerId, event: MediaEvent) {
     if let Some(owner) = context.peers.get(&peer) {
         let _ = owner.participant.cast(ParticipantMessage::Media(Box::new(event)));
     }

@@ -85,6 +85,7 @@ async fn exchange(address: &str, path: &str, body: Option<&Value>) -> std::io::R
         room_list: true,
         room_admin: true,
         room: room.into(),
+        destination_room: body.and_then(|body| body["destination_room"].as_str()).unwrap_or_default().into(),
         ..VideoGrants::default()
     };
 

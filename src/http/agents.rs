@@ -35,7 +35,7 @@ pub(super) async fn connect(
     upgrade: WebSocketUpgrade,
 ) -> Result<Response, Refusal> {
     let api_key = caller.claims.iss;
-    let agents = state.services_after_start().await?.rooms.agents().ok_or(Refusal::ShuttingDown)?;
+    let agents = state.services_after_start().await?.rooms.agents().clone();
     let server_info = lk::ServerInfo { agent_protocol: AGENT_PROTOCOL, ..agents.server_info() };
     let message_bytes = state.limits.get().agent_message_bytes();
     let upgrade = upgrade.max_message_size(message_bytes).max_frame_size(message_bytes);

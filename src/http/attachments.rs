@@ -49,7 +49,7 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
 
 /// The public chat during an application's recording. Needs the same permission as the recording.
 async fn chat(State(state): State<Arc<HttpState>>, watcher: Watcher) -> Result<Response, Refusal> {
-    let objects = state.node()?.objects();
+    let objects = state.rooms()?.objects();
     if !objects.has_chat(&watcher.id) {
         return Err(Refusal::Unknown("chat"));
     }
@@ -66,7 +66,7 @@ async fn preview(
     Path((id, link, file)): Path<(String, String, String)>,
 ) -> Result<Response, Refusal> {
     check_link(&state, &id, &link, Purpose::Previews).await?;
-    let previews = state.node()?.objects().attachment::<Previews>(&id).await?;
+    let previews = state.rooms()?.objects().attachment::<Previews>(&id).await?;
     let image = previews.zip(index_in(&file, ".jpg")).and_then(|(previews, index)| previews.image(index));
     Ok(answer("image/jpeg", image.ok_or(Refusal::Unknown("preview"))?))
 }
@@ -77,7 +77,7 @@ async fn track(
     Path((id, link, file)): Path<(String, String, String)>,
 ) -> Result<Response, Refusal> {
     check_link(&state, &id, &link, Purpose::TextTracks).await?;
-    let node = state.node()?;
+    let node = state.rooms()?;
     let text = if file == "transcript.vtt" {
         node.egress().transcript_file(&id, TranscriptFormat::Vtt).await?
     } else {

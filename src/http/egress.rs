@@ -32,9 +32,9 @@ async fn download(
 ) -> Result<Response, Refusal> {
     let id = watcher.id.clone();
     let info = &watcher.recording;
-    let rooms = Arc::clone(&state.services()?.rooms);
+    let rooms = state.rooms()?.clone();
     let size = info.file_results.first().map_or(0, |file| file.size.unsigned_abs());
-    let Some(ObjectPart { length, bytes }) = rooms.read_recording(&id, size, 0).await else {
+    let Some(ObjectPart { length, bytes }) = rooms.egress().read_recording(&id, size, 0).await else {
         return Err(match info.status() {
             _ if info.file_results.is_empty() && (!info.stream_results.is_empty() || has_cuts(info)) => {
                 Refusal::Unknown("recording")
@@ -50,9 +50,9 @@ async fn download(
     let name = info.file_results.first().map(|file| file.filename.clone()).unwrap_or_default();
     let file = Download { name: &name, length, content_type: content_type(&bytes), is_shown: true };
     Ok(file.answer(&method, &headers, move |at| {
-        let rooms = Arc::clone(&rooms);
+        let rooms = rooms.clone();
         let id = id.clone();
-        async move { rooms.read_recording(&id, length, at).await }
+        async move { rooms.egress().read_recording(&id, length, at).await }
     }))
 }
 

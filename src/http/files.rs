@@ -105,7 +105,7 @@ async fn take(
     check_upload(state, caller, uri).await?;
     let name = access::query(uri).remove("name").unwrap_or_default();
     let length = headers.get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
-    let file = state.services()?.rooms.store_file(NewFile { length, ..new_file(caller, name) }, body).await?;
+    let file = state.rooms()?.store_file(NewFile { length, ..new_file(caller, name) }, body).await?;
     Ok(created(file))
 }
 
@@ -119,10 +119,10 @@ async fn convert(
     let room = &caller.claims.video.room;
     check_upload(&state, &caller, &uri).await?;
     check_download(&state, &caller, room, &id).await?;
-    let document = state.services()?.rooms.find_file(room, &id).await?.ok_or(Refusal::Unknown("file"))?;
+    let document = state.rooms()?.objects().find_file(room, &id).await?.ok_or(Refusal::Unknown("file"))?;
     check_age(&state, &caller, &id)?;
 
-    Ok(created(state.node()?.convert_file(&id, new_file(&caller, document.name)).await?))
+    Ok(created(state.rooms()?.convert_file(&id, new_file(&caller, document.name)).await?))
 }
 
 fn new_file(caller: &Caller, name: String) -> NewFile {
@@ -142,7 +142,7 @@ fn created(file: ChatFile) -> Response {
 
 /// Refuses a file of an earlier meeting in the room.
 fn check_age(state: &HttpState, caller: &Caller, id: &str) -> Result<(), Refusal> {
-    let entry = state.services()?.rooms.node().and_then(|node| node.objects().entry(id));
+    let entry = state.rooms()?.objects().entry(id);
 
     // An application's meeting has a room name of its own, and gets its slides before the room starts.
     if let Some(entry) = entry
@@ -174,18 +174,19 @@ pub(super) async fn send(
     headers: &HeaderMap,
 ) -> Result<Response, Refusal> {
     let file = Arc::new(file);
-    let rooms = Arc::clone(&state.services()?.rooms);
+    let rooms = state.rooms()?;
 
     // Once the response has begun, a failure can only break it off.
-    let first = rooms.read_file(&file, 0).await.ok_or_else(|| Unavailable::new("the file cannot be read"))?;
+    let first = rooms.objects().read_file(&file, 0).await.ok_or_else(|| Unavailable::new("the file cannot be read"))?;
     let content_type = "application/octet-stream";
     let download = Download { name: &file.name, length: file.bytes, content_type, is_shown: false };
     let reader = Arc::clone(&file);
+    let objects = Arc::clone(rooms.objects());
     let mut response = download.answer(method, headers, move |at| {
-        let rooms = Arc::clone(&rooms);
+        let objects = Arc::clone(&objects);
         let file = Arc::clone(&reader);
         let first = (at == 0).then(|| first.clone());
-        async move { if first.is_some() { first } else { rooms.read_file(&file, at).await } }
+        async move { if first.is_some() { first } else { objects.read_file(&file, at).await } }
     });
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-store"));
 
@@ -194,10 +195,10 @@ pub(super) async fn send(
 
 /// A file of the token's room that its holder may download. Participants of a meeting's breakout room also have those of the main room.
 async fn find(state: &HttpState, caller: &Caller, id: &str) -> Result<ChatFile, Refusal> {
-    let rooms = &state.services()?.rooms;
+    let rooms = state.rooms()?;
     let room = &caller.claims.video.room;
     check_download(state, caller, room, id).await?;
-    if let Some(file) = rooms.find_file(room, id).await? {
+    if let Some(file) = rooms.objects().find_file(room, id).await? {
         return Ok(file);
     }
     if let Some(file) = find_picture(state, caller, id).await? {
@@ -207,7 +208,7 @@ async fn find(state: &HttpState, caller: &Caller, id: &str) -> Result<ChatFile, 
     let (main, _) = main_room(room).ok_or(Refusal::Unknown("file"))?;
     // The token's grants are not for the main room, which has to know the participant.
     let guest = VideoGrants { only_room: true, ..VideoGrants::default() };
-    let file = rooms.find_file(&main, id).await?.ok_or(Refusal::Unknown("file"))?;
+    let file = rooms.objects().find_file(&main, id).await?.ok_or(Refusal::Unknown("file"))?;
     let claims = Claims { video: guest, ..caller.claims.clone() };
     check_download(state, &Caller { claims, ..caller.clone() }, &main, id).await?;
     Ok(file)
@@ -216,7 +217,7 @@ async fn find(state: &HttpState, caller: &Caller, id: &str) -> Result<ChatFile, 
 /// A picture on the whiteboard of a former breakout room, whose work the token's holder may save.
 async fn find_picture(state: &HttpState, caller: &Caller, id: &str) -> Result<Option<ChatFile>, Refusal> {
     let claims = &caller.claims;
-    let rooms = &state.services()?.rooms;
+    let rooms = state.rooms()?;
     let room = &claims.video.room;
     let main = main_room_or_self(room);
     let is_host = caller.is_host() && *room == main;
@@ -226,10 +227,10 @@ async fn find_picture(state: &HttpState, caller: &Caller, id: &str) -> Result<Op
         method: InternalMethod::FindPicture.into(),
         body: json!(id).to_string().into_bytes().into(),
     };
-    let RoomAnswer::Meeting(Reply { status: 200, body }) = rooms.call_room(&main, call).await? else { return Ok(None) };
+    let RoomAnswer::Meeting(Reply { status: 200, body }) = rooms.call(&main, call).await? else { return Ok(None) };
     let Ok(number) = serde_json::from_slice(body.as_ref()) else { return Ok(None) };
 
-    Ok(rooms.find_file(&room_name(&main, number), id).await?)
+    Ok(rooms.objects().find_file(&room_name(&main, number), id).await?)
 }
 
 /// The query's `for` names the use of the file.
@@ -263,7 +264,7 @@ async fn check_access(
     match state
         .services()?
         .rooms
-        .call_room(room, RoomCall::Meeting { from, method: InternalMethod::FileAccess.into(), body })
+        .call(room, RoomCall::Meeting { from, method: InternalMethod::FileAccess.into(), body })
         .await?
     {
         RoomAnswer::Meeting(reply) if reply.status == 200 => Ok(()),

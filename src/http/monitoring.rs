@@ -87,7 +87,7 @@ pub(super) async fn rooms(
             .map_err(|refusal| if matches!(refusal, Refusal::Denied(_)) { Refusal::Permission } else { refusal })?;
     }
 
-    let mut answer = state.services()?.rooms.node_snapshot().await;
+    let mut answer = serde_json::to_value(state.rooms()?.snapshot().await).unwrap_or_default();
     let mut workers = Vec::new();
     for worker in 0..state.media.worker_count() {
         workers.push(inspect(&state, worker).await);

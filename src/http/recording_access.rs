@@ -49,7 +49,7 @@ pub(super) fn for_owner(state: &HttpState, id: &str, meeting: &StoredMeeting) ->
 /// The owner's link to a recording. Only a link with an author leads to one that is not in the catalog yet.
 pub(super) fn owner_link(state: &HttpState, id: &str, meeting: &StoredMeeting) -> Result<String, Refusal> {
     let subject = for_owner(state, id, meeting);
-    if state.services()?.rooms.node().is_some_and(|node| node.objects().entry(id).is_some()) {
+    if state.rooms()?.objects().entry(id).is_some() {
         return short_link(state, &subject);
     }
 
@@ -79,10 +79,10 @@ async fn is_signed_for(state: &HttpState, link: &str, id: &str) -> Result<bool, 
     if is_link(state, link, id) || has_entitled_author(state, link, id).await? {
         return Ok(!is_unshared(state, id).await?);
     }
-    let Some(node) = state.services()?.rooms.node() else { return Ok(false) };
 
-    node.objects().complete().await?;
-    let Some(room) = node.objects().entry(id).map(|entry| entry.about.room) else { return Ok(false) };
+    let objects = state.rooms()?.objects();
+    objects.complete().await?;
+    let Some(room) = objects.entry(id).map(|entry| entry.about.room) else { return Ok(false) };
     let room = main_room_or_self(&room);
     let Some(meeting) = state.stored_meetings().await?.get(&room) else { return Ok(false) };
     let shares = meeting.shares().filter(|share| is_valid_share(state, &meeting, share));
@@ -98,7 +98,7 @@ async fn has_entitled_author(state: &HttpState, link: &str, id: &str) -> Result<
     }
 
     let filter = EgressFilter { id: id.to_owned(), ..EgressFilter::default() };
-    let recording = state.services()?.rooms.recordings(filter).await?.pop().ok_or(Refusal::Unknown("recording"))?;
+    let recording = state.rooms()?.recordings(&filter).await?.pop().ok_or(Refusal::Unknown("recording"))?;
     let room = main_room_or_self(RoomName::from_ref(&recording.room_name));
     let meeting = state.stored_meetings().await?.get(&room);
 
@@ -109,18 +109,18 @@ async fn has_entitled_author(state: &HttpState, link: &str, id: &str) -> Result<
 
 /// Whether the owner has withdrawn the plain links of a recording.
 pub(super) async fn is_unshared(state: &HttpState, id: &str) -> Result<bool, Refusal> {
-    let rooms = &state.services()?.rooms;
-    rooms.complete_revocations().await?;
-    Ok(rooms.is_link_withdrawn(&id.into(), PLAIN_LINKS, i64::MAX))
+    let rooms = state.rooms()?;
+    rooms.revocations().complete().await?;
+    Ok(rooms.revocations().withdraws(&id.into(), PLAIN_LINKS, i64::MAX))
 }
 
 /// Withdraws the plain links of recordings on all nodes.
 pub(super) async fn unshare(state: &HttpState, ids: Vec<String>) -> Result<(), Refusal> {
-    let rooms = &state.services()?.rooms;
+    let rooms = state.rooms()?;
     // The margin is for nodes whose clock is fast.
     let ends_at = clock::now_s() + VALIDITY_MAX_S + SAME_LINK_S;
     for id in ids {
-        rooms.withdraw_links(Revocation::of_link(RoomName::from_ref(&id), PLAIN_LINKS, ends_at)).await?;
+        rooms.revocations().withdraw(Revocation::of_link(RoomName::from_ref(&id), PLAIN_LINKS, ends_at)).await?;
     }
     Ok(rooms.store_withdrawn_links().await?)
 }

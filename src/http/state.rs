@@ -12,7 +12,6 @@ use super::rtc::websocket_handoff::HandoffQueue;
 use super::start_wait::StartWait;
 use crate::config::{Config, Integrations, Upload, has_development_key};
 use crate::health::unlisted_proxy::UnlistedProxy;
-use crate::room_backend::RoomBackend;
 use metrics_exporter_prometheus::PrometheusHandle;
 use parking_lot::Mutex;
 use starling_access::derived_keys::derive;
@@ -44,7 +43,7 @@ use tokio::task::JoinSet;
 /// Rooms and cluster, which exist once the node has joined its cluster.
 #[derive(Debug)]
 pub(crate) struct ClusterServices {
-    pub(crate) rooms: Arc<dyn RoomBackend>,
+    pub(crate) rooms: Rooms,
     pub(crate) operator: Operator,
     pub(crate) view: watch::Receiver<Arc<View>>,
 }
@@ -168,9 +167,9 @@ impl HttpState {
     }
 
     /// Accepts sessions from now on. A second call has no effect.
-    pub fn start_serving(&self, rooms: Arc<dyn RoomBackend>, cluster: Arc<dyn ClusterHandle>, routes: Arc<Routes>) {
-        let view = cluster.view();
-        let operator = Operator::new(cluster, routes);
+    pub fn start_serving(&self, rooms: Rooms, routes: Arc<Routes>) {
+        let view = rooms.view();
+        let operator = Operator::new(Arc::clone(&rooms.node().cluster), routes);
         if self.services.set(ClusterServices { rooms, operator, view }).is_err() {
             tracing::debug!("the node accepts sessions already");
         }
@@ -266,7 +265,7 @@ impl HttpState {
     pub(super) async fn stored_meetings(&self) -> Result<&StoredMeetings, Refusal> {
         let rooms = &self.services()?.rooms;
         let stored = self.meetings.stored.get().ok_or(Refusal::Starting)?;
-        tokio::try_join!(stored.complete(), rooms.complete_revocations())?;
+        tokio::try_join!(stored.complete(), rooms.revocations().complete())?;
         Ok(stored)
     }
 
@@ -320,9 +319,9 @@ impl HttpState {
         self.services.get().ok_or(Refusal::Starting)
     }
 
-    /// The services of this node that keep stored data.
-    pub(super) fn node(&self) -> Result<&Rooms, Refusal> {
-        self.services()?.rooms.node().ok_or(Refusal::Starting)
+    /// The rooms of the cluster, while the node accepts sessions.
+    pub(super) fn rooms(&self) -> Result<&Rooms, Refusal> {
+        Ok(&self.services()?.rooms)
     }
 
     /// Whether this participant recently received the request to rejoin. Returns true only once.

@@ -40,7 +40,7 @@ async fn file(
     };
 
     let text =
-        state.node()?.egress().transcript_file(&watcher.id, format).await?.ok_or(Refusal::Unknown("transcript"))?;
+        state.rooms()?.egress().transcript_file(&watcher.id, format).await?.ok_or(Refusal::Unknown("transcript"))?;
     watcher.audit(&state, &request_headers, "transcript");
 
     let headers = [

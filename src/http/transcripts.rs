@@ -11,14 +11,14 @@ pub(super) fn transcript_state(state: &HttpState, info: &lk::EgressInfo) -> Opti
     if info.file_results.is_empty() {
         return None;
     }
-    state.node().ok()?.egress().transcript_state(&info.egress_id)
+    state.rooms().ok()?.egress().transcript_state(&info.egress_id)
 }
 
 /// Requests the missing parts of a transcript. The caller has checked the permission.
 pub(super) async fn repeat_transcript(state: &HttpState, id: &str) -> Result<(), Refusal> {
     let filter = EgressFilter { id: id.to_owned(), ..EgressFilter::default() };
-    state.services()?.rooms.recordings(filter).await?.pop().ok_or(Refusal::Unknown("recording"))?;
-    state.node()?.egress().repeat_transcript(id).await.map_err(|error| match error {
+    state.rooms()?.recordings(&filter).await?.pop().ok_or(Refusal::Unknown("recording"))?;
+    state.rooms()?.egress().repeat_transcript(id).await.map_err(|error| match error {
         TranscriptError::Unavailable(error) => error.into(),
         conflict => Refusal::InUse(conflict.to_string()),
     })

@@ -31,10 +31,10 @@ use crate::node::join::{accept_data, identity, join_cluster, node_metadata};
 use crate::node::media_start::start_media;
 use crate::node::watchers::{start_tasks, watch_problems};
 use crate::reload::{ChangedSettings, adopt};
-use crate::room_backend::BoxFuture;
 use crate::rooms::{rooms_config, set_limits};
 use crate::turn::{media_addresses, urls_by_name};
 use crate::{health, telemetry};
+use futures_util::future::BoxFuture;
 use starling_certificates::Issuer;
 use starling_cluster::identity::Identity;
 use starling_cluster::member::NodeMetadata;
@@ -65,7 +65,7 @@ const WEBHOOKS_STOP_TIMEOUT: Duration = Duration::from_secs(3);
 pub struct Node {
     metadata: NodeMetadata,
     http_servers: HttpServers,
-    state: Arc<HttpState>,
+    pub(crate) state: Arc<HttpState>,
     cluster: Cluster,
     address: AddressWatch,
     rooms: Rooms,
@@ -185,7 +185,7 @@ impl Node {
         let routes = routes.finish()?;
         let dispatcher = tokio::spawn(inbox.serve(Arc::clone(&routes), cluster.view()));
         state.read_logins().await;
-        state.start_serving(Arc::new(rooms.clone()), handle, routes);
+        state.start_serving(rooms.clone(), routes);
         inherited_websockets.continue_all(&state);
         state.has_handoff.store(false, Ordering::Release);
 
@@ -289,7 +289,7 @@ impl Node {
         self.state.limits.set(running.limit.clone());
         self.state.admin.scaling.set_policy(running.scaling.policy());
 
-        let rooms = &self.rooms.context().config;
+        let rooms = self.rooms.config();
         rooms.limits.change(|limits| set_limits(limits, &running.limit));
         rooms.webhook_urls.set(running.webhook.urls.clone());
         self.webhook.config.set(running.webhook.clone());
@@ -343,7 +343,7 @@ impl Node {
         // Otherwise, other nodes send the remaining events.
         let sends_last_webhooks = !self.rooms.others_take_rooms();
         if !sends_last_webhooks {
-            self.rooms.context().webhooks.prepare_to_stop().await;
+            self.rooms.webhooks().prepare_to_stop().await;
             self.cluster.leave().await;
         }
 
@@ -369,9 +369,9 @@ impl Node {
 }
 
 fn start_webhooks(config: &Config, state: &HttpState, rooms: &Rooms, client: GuardedClient) -> Arc<WebhookSender> {
-    let context = Arc::clone(rooms.context());
-    let webhooks = Arc::clone(&context.webhooks);
-    let report = Box::new(move |room, id: &str, url: &str| context.webhook_delivered(room, id, url));
+    let local = Arc::clone(rooms.local());
+    let webhooks = Arc::clone(rooms.webhooks());
+    let report = Box::new(move |room, id: &str, url: &str| local.webhook_delivered(room, id, url));
     let preset_urls = crate::rooms::preset_webhook_urls(config);
     WebhookSender::start(config.webhook.clone(), preset_urls, state.keys.clone(), client, webhooks, report)
 }

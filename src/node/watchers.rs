@@ -59,7 +59,7 @@ pub(super) fn watch_problems(
     let parts = problems::Parts {
         cluster: cluster.clone(),
         address: address.clone(),
-        storage: Arc::clone(&rooms.context().storage),
+        storage: Arc::clone(rooms.storage()),
         data_dir: cluster::data_dir(config),
         certificates: certificate.certificates.clone(),
         has_domain: certificate.issuer.is_some(),

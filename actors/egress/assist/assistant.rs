@@ -3,6 +3,7 @@
 use crate::assist::AssistCall;
 use crate::assist::job::{Job, Wanted, divisible_composition};
 use crate::composition::cores::Cores;
+use crate::dependencies::Dependencies;
 use crate::nodes::calls::call_node;
 use crate::nodes::wire::{Assist, AssistAnswer, FilePart};
 use crate::recording::final_status;
@@ -11,7 +12,6 @@ use parking_lot::Mutex;
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
 use starling_recording::compose::is_part_name;
-use starling_rooms::NodeContext;
 use starling_runtime::blob::Blob;
 use starling_runtime::node_calls::{call_all, ids};
 use starling_runtime::service::CallError;
@@ -51,7 +51,7 @@ impl Assistant {
     /// Answers a request of another node, or of this one.
     pub(crate) async fn answer(
         self: &Arc<Self>,
-        shared: &Arc<NodeContext>,
+        shared: &Arc<Dependencies>,
         from: &MemberId,
         id: &str,
         call: AssistCall,
@@ -73,7 +73,7 @@ impl Assistant {
     /// Sends a request to the assistant of any node.
     pub(crate) async fn call(
         self: &Arc<Self>,
-        shared: &Arc<NodeContext>,
+        shared: &Arc<Dependencies>,
         node: &MemberId,
         id: &str,
         call: AssistCall,
@@ -87,7 +87,7 @@ impl Assistant {
     /// The names of the finished parts on each of `nodes` that assists with a recording, or has done so.
     pub(super) async fn list_parts(
         self: &Arc<Self>,
-        shared: &Arc<NodeContext>,
+        shared: &Arc<Dependencies>,
         nodes: &[MemberId],
         id: &str,
     ) -> Vec<(MemberId, Vec<String>)> {
@@ -109,7 +109,7 @@ impl Assistant {
     }
 
     /// Called each second: deletes the files of recordings that are complete or deleted, and all files if the disk fills up.
-    pub(crate) fn expire(&self, shared: &NodeContext) {
+    pub(crate) fn expire(&self, shared: &Dependencies) {
         let mut jobs = self.jobs.lock();
         let lacks_space = !jobs.is_empty() && !self.has_space();
         jobs.retain(|id, job| {
@@ -129,7 +129,7 @@ impl Assistant {
     /// Starts or continues a job; `None` if it is refused.
     fn renew(
         self: &Arc<Self>,
-        shared: &Arc<NodeContext>,
+        shared: &Arc<Dependencies>,
         from: &MemberId,
         id: &str,
         egress: &Blob,
@@ -150,7 +150,7 @@ impl Assistant {
 }
 
 /// The living nodes that may have parts, also those that drain.
-pub(super) fn possible_assistants(shared: &NodeContext) -> Vec<MemberId> {
+pub(super) fn possible_assistants(shared: &Dependencies) -> Vec<MemberId> {
     let view = Arc::clone(&shared.cluster.view().borrow());
     ids(view.living().filter(|member| member.metadata.as_ref().is_some_and(|it| it.load.recordings.cores > 0)))
 }

@@ -4,6 +4,7 @@ use crate::assist::assistant::possible_assistants;
 use crate::assist::job::divisible_composition;
 use crate::assist::{AssistCall, Assistant, Candidate, candidates};
 use crate::composition::cores::Rank;
+use crate::dependencies::Dependencies;
 use crate::nodes::fetch_segments::fetch_file;
 use crate::nodes::wire::AssistAnswer;
 use futures_util::future::join_all;
@@ -11,7 +12,6 @@ use parking_lot::Mutex;
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
 use starling_recording::compose::Resources;
-use starling_rooms::NodeContext;
 use starling_runtime::blob::Blob;
 use starling_runtime::clock;
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,7 +79,7 @@ struct Parts {
 /// The resources of one composition on this node.
 #[derive(Debug)]
 pub(crate) struct Exchange {
-    shared: Arc<NodeContext>,
+    shared: Arc<Dependencies>,
     assistant: Arc<Assistant>,
     egress: lk::EgressInfo,
     runtime: Handle,
@@ -89,7 +89,7 @@ pub(crate) struct Exchange {
 impl Exchange {
     /// Finds the parts that were encoded early, and goes on asking assistants for as long as the result exists.
     pub(crate) async fn start(
-        shared: Arc<NodeContext>,
+        shared: Arc<Dependencies>,
         assistant: Arc<Assistant>,
         egress: lk::EgressInfo,
     ) -> Arc<Self> {

@@ -3,6 +3,7 @@
 use crate::assist::assistant::possible_assistants;
 use crate::assist::{Assistant, EarlyProgress};
 use crate::composition::cores::Rank;
+use crate::dependencies::Dependencies;
 use crate::nodes::fetch_segments::{fetch_missing_segments, fetch_segments_of, link_segments};
 use parking_lot::Mutex;
 use starling_cluster::member::MemberId;
@@ -13,7 +14,6 @@ use starling_recording::compose::{
 use starling_recording::manifest::Manifest;
 use starling_recording::remux::{GrowingRemux, SEGMENTS_FOLDER, TRACKS_FOLDER, remux};
 use starling_room_logic::Plan;
-use starling_rooms::NodeContext;
 use starling_runtime::clock;
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -89,7 +89,7 @@ impl Job {
     pub(super) fn renew(
         self: &Arc<Self>,
         assistant: &Arc<Assistant>,
-        shared: &Arc<NodeContext>,
+        shared: &Arc<Dependencies>,
         from: &MemberId,
         wanted: Wanted,
     ) -> bool {
@@ -159,7 +159,7 @@ impl Job {
 struct Worker {
     job: Arc<Job>,
     assistant: Arc<Assistant>,
-    shared: Arc<NodeContext>,
+    shared: Arc<Dependencies>,
 }
 
 impl Worker {

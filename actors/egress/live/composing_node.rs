@@ -3,11 +3,11 @@
 use super::handover::handover;
 use crate::config::DeliveryConfig;
 use crate::cuts::{Ending, RunningCuts};
+use crate::dependencies::Dependencies;
 use parking_lot::Mutex;
 use starling_cluster::member::Role;
 use starling_protocol::livekit as lk;
 use starling_room_logic::Plan;
-use starling_rooms::NodeContext;
 use starling_runtime::clock;
 use starling_streams::{StreamAnswer, StreamCall, Streams};
 use std::collections::BTreeMap;
@@ -54,7 +54,7 @@ impl Composer {
         finishing + self.handovers.lock().values().filter(|(cuts, _)| cuts.is_ending()).count()
     }
 
-    pub(crate) async fn answer(&self, shared: &NodeContext, id: &str, call: StreamCall) -> StreamAnswer {
+    pub(crate) async fn answer(&self, shared: &Dependencies, id: &str, call: StreamCall) -> StreamAnswer {
         let window = || self.cuts.lock().get(id).and_then(|cuts| cuts.window.clone());
         match call {
             StreamCall::Find => self.streams.find(id),
@@ -106,7 +106,7 @@ impl Composer {
     }
 
     /// `from` is the id of the node that hands the stream over.
-    async fn start(&self, shared: &NodeContext, id: &str, egress: lk::EgressInfo, from: Option<&str>) -> StreamAnswer {
+    async fn start(&self, shared: &Dependencies, id: &str, egress: lk::EgressInfo, from: Option<&str>) -> StreamAnswer {
         if self.handovers.lock().get(id).is_some_and(|(cuts, _)| cuts.is_ending()) {
             return StreamAnswer::Refused("it still uploads the earlier part of the stream".to_owned());
         }
@@ -146,7 +146,7 @@ impl Composer {
 }
 
 /// The CPU that this node's meetings leave; `None` if it takes no streams.
-fn free_millicores(shared: &NodeContext) -> Option<u32> {
+fn free_millicores(shared: &Dependencies) -> Option<u32> {
     let view = shared.cluster.view();
     let view = view.borrow();
     let metadata = view.members.get(&view.me.node_id)?.metadata.as_ref()?;

@@ -4,15 +4,15 @@
 use super::composing_node::FINISH_MAX;
 use super::link::{FINISH_INTERVAL, call_other_node, transcoders};
 use crate::cuts::Handover;
+use crate::dependencies::Dependencies;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
-use starling_rooms::NodeContext;
 use starling_runtime::clock;
 use starling_streams::{CutsStatus, OutputState, StreamAnswer, StreamCall};
 use std::sync::Arc;
 
 /// `None` if the node with the id `from` is gone.
-pub(super) fn handover(shared: &NodeContext, from: &str, id: &str) -> Option<Handover> {
+pub(super) fn handover(shared: &Dependencies, from: &str, id: &str) -> Option<Handover> {
     let node = transcoders(shared, id).into_iter().find(|node| node.node_id.to_string() == from)?;
     let cluster = Arc::clone(&shared.cluster);
     let id = id.to_owned();

@@ -2,6 +2,7 @@
 
 use super::composing_node::{Composer, FINISH_MAX};
 use super::{FeedBuffer, StreamUpdate};
+use crate::dependencies::Dependencies;
 use crate::message::{EgressEvent, EgressMessage};
 use crate::nodes::wire::Stream;
 use crate::recorder::RecorderMessage;
@@ -14,7 +15,6 @@ use starling_live::{Demand, Record};
 use starling_protocol::livekit as lk;
 use starling_room_logic::cuts::has_cuts;
 use starling_room_logic::streams::{stream_result, stream_urls};
-use starling_rooms::NodeContext;
 use starling_runtime::blob::Blob;
 use starling_runtime::node_calls::call_all;
 use starling_runtime::stream_url::StreamUrl;
@@ -39,7 +39,7 @@ const BLANK_AFTER: Duration = Duration::from_secs(5);
 /// The way from one recorder to its composing node.
 #[derive(Debug)]
 pub(crate) struct Link {
-    pub shared: Arc<NodeContext>,
+    pub shared: Arc<Dependencies>,
     pub composer: Arc<Composer>,
     pub service: ActorRef<EgressMessage>,
     pub id: String,
@@ -232,7 +232,7 @@ fn destinations(mut egress: lk::EgressInfo) -> Vec<(StreamUrl, bool)> {
 }
 
 /// The living nodes with the role `transcode`. Those without participants come first.
-pub(crate) fn transcoders(shared: &NodeContext, id: &str) -> Vec<MemberId> {
+pub(crate) fn transcoders(shared: &Dependencies, id: &str) -> Vec<MemberId> {
     let reach = shared.reach.get();
     let view = reach.view();
     let mut nodes = reach.possible_owners(&TRANSCODING, id);
@@ -243,13 +243,13 @@ pub(crate) fn transcoders(shared: &NodeContext, id: &str) -> Vec<MemberId> {
 }
 
 /// Ends a stream on whichever node has it.
-pub(crate) async fn stop_everywhere(shared: Arc<NodeContext>, composer: Arc<Composer>, id: String) {
+pub(crate) async fn stop_everywhere(shared: Arc<Dependencies>, composer: Arc<Composer>, id: String) {
     let nodes = transcoders(&shared, &id);
     call_all(&nodes, |node| call_node(&shared, &composer, node, &id, StreamCall::Stop)).await;
 }
 
 /// Ends a stream with segments or images, and waits for their last uploads. Returns their status, if a node has them.
-pub(crate) async fn finish_everywhere(shared: &NodeContext, composer: &Composer, id: &str) -> Option<Box<CutsStatus>> {
+pub(crate) async fn finish_everywhere(shared: &Dependencies, composer: &Composer, id: &str) -> Option<Box<CutsStatus>> {
     let mut nodes = transcoders(shared, id);
     let mut status = None;
     let deadline = clock::now() + FINISH_MAX;
@@ -275,7 +275,7 @@ pub(crate) async fn finish_everywhere(shared: &NodeContext, composer: &Composer,
 
 /// `None` if the node does not answer in time, or dies.
 pub(crate) async fn call_node(
-    shared: &NodeContext,
+    shared: &Dependencies,
     composer: &Composer,
     node: &MemberId,
     id: &str,

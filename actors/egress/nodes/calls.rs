@@ -1,17 +1,17 @@
 //! Requests to the egress services of other nodes.
 
+use crate::dependencies::Dependencies;
 use crate::nodes::wire::{GetStatus, ListAfter, ListFirst, Page};
 use starling_cluster::member::MemberId;
 use starling_objects::NODE_CALL_TIMEOUT;
 use starling_protocol::livekit as lk;
-use starling_rooms::NodeContext;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::{self, call_living_node, other_nodes};
 use starling_runtime::service::{CallError, Confirmation, Request};
 
 /// Sends a request to another node, with the usual time limit.
 pub(crate) async fn call_node<R: Request>(
-    shared: &NodeContext,
+    shared: &Dependencies,
     node: &MemberId,
     request: R,
 ) -> Result<R::Answer, CallError> {
@@ -20,7 +20,7 @@ pub(crate) async fn call_node<R: Request>(
 
 /// Whether another node answers with yes.
 pub(crate) async fn confirms(
-    shared: &NodeContext,
+    shared: &Dependencies,
     node: &MemberId,
     request: impl Request<Answer = Confirmation>,
 ) -> bool {
@@ -28,7 +28,10 @@ pub(crate) async fn confirms(
 }
 
 /// All recordings of another node; none once it is dead.
-pub(crate) async fn list_recordings(shared: &NodeContext, node: &MemberId) -> Result<Vec<lk::EgressInfo>, Unavailable> {
+pub(crate) async fn list_recordings(
+    shared: &Dependencies,
+    node: &MemberId,
+) -> Result<Vec<lk::EgressInfo>, Unavailable> {
     let mut found = Vec::<lk::EgressInfo>::new();
     let mut answer = call_living_node(&*shared.cluster, node, &ListFirst).await?;
     while let Some(page) = answer {
@@ -44,7 +47,7 @@ pub(crate) async fn list_recordings(shared: &NodeContext, node: &MemberId) -> Re
 }
 
 /// The latest status of a recording on the other nodes.
-pub(crate) async fn latest_status(shared: &NodeContext, id: &str) -> Option<lk::EgressInfo> {
+pub(crate) async fn latest_status(shared: &Dependencies, id: &str) -> Option<lk::EgressInfo> {
     let mut latest: Option<lk::EgressInfo> = None;
     for member in other_nodes(&*shared.cluster) {
         let Ok(Some(found)) = call_node(shared, &member, GetStatus { id: id.into() }).await else { continue };

@@ -1,5 +1,6 @@
 //! Segments of a recording that other nodes captured: the room may have moved while it was recorded.
 
+use crate::dependencies::Dependencies;
 use crate::nodes::calls::call_node;
 use crate::nodes::wire::{FilePart, ListFiles, ReadFile};
 use crate::store::disk::write_segment;
@@ -7,7 +8,6 @@ use crate::store::shared;
 use starling_cluster::member::MemberId;
 use starling_recording::log::{SEGMENT_BYTES_MAX, SegmentName, segment_files};
 use starling_recording::remux::SEGMENTS_FOLDER;
-use starling_rooms::NodeContext;
 use starling_runtime::node_calls::other_nodes;
 use starling_runtime::service::CallError;
 use std::collections::BTreeMap;
@@ -19,14 +19,14 @@ const FETCHED_BYTES_MAX: u64 = 2 * SEGMENT_BYTES_MAX as u64;
 
 /// Fetches every segment that is longer on another node or in the shared store than in `folder`. Segments of a node that does not
 /// answer are missing from the video; the manifest lists them as gaps.
-pub(crate) async fn fetch_missing_segments(shared: &NodeContext, id: &str, folder: &Path) -> io::Result<()> {
+pub(crate) async fn fetch_missing_segments(shared: &Dependencies, id: &str, folder: &Path) -> io::Result<()> {
     let lengths = fetch_segments_of(shared, &other_nodes(&*shared.cluster), id, folder).await?;
     shared::fetch_missing_segments(shared, id, &folder.join(SEGMENTS_FOLDER), &lengths).await
 }
 
 /// Fetches every segment that is longer on one of `nodes` than in `folder`. Returns the lengths of all that the folder has.
 pub(crate) async fn fetch_segments_of(
-    shared: &NodeContext,
+    shared: &Dependencies,
     nodes: &[MemberId],
     id: &str,
     folder: &Path,

@@ -1,5 +1,6 @@
 //! Sends the growing segments of a recording to one more node, which continues it if this one is lost.
 
+use crate::dependencies::Dependencies;
 use crate::nodes::calls::{call_node, confirms};
 use crate::nodes::selection::replica_nodes;
 use crate::nodes::wire::{AppendFile, ListFiles, StoreReplica};
@@ -8,7 +9,6 @@ use starling_cluster::member::MemberId;
 use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
-use starling_rooms::NodeContext;
 use starling_runtime::blob::Blob;
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ const PARTS_MAX: usize = 32;
 
 /// Continues to send a recording to its replica node. Returns that node once the replica is complete.
 pub(crate) async fn replicate(
-    shared: &NodeContext,
+    shared: &Dependencies,
     disk_store: &DiskStore,
     egress: &lk::EgressInfo,
 ) -> Option<MemberId> {
@@ -33,7 +33,7 @@ pub(crate) async fn replicate(
 /// Sends at most `parts_max` parts of a recording's files, from the length that each has at the node. Returns whether its replica is
 /// complete; `None` if it refuses, as with a full disk.
 pub(crate) async fn replicate_to(
-    shared: &NodeContext,
+    shared: &Dependencies,
     disk_store: &DiskStore,
     egress: &lk::EgressInfo,
     replica_node: &MemberId,

@@ -1,5 +1,6 @@
 //! The actor of a recorder. Its peer in the media worker has no client: packets for it are captured instead of sent.
 
+use crate::dependencies::Dependencies;
 use crate::live::{Link, RunningLink};
 use crate::message::{EgressEvent, EgressMessage};
 use crate::recorder::log::{Log, LogError, LogTarget};
@@ -16,7 +17,6 @@ use starling_media::packet::{rtcp, rtp};
 use starling_recording::layout::{Canvas, Layout};
 use starling_recording::log::{Epoch, Event};
 use starling_room_logic::Selection;
-use starling_rooms::NodeContext;
 use starling_runtime::clock;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -33,7 +33,7 @@ pub(crate) struct RecorderActor;
 
 #[derive(Debug)]
 pub(crate) struct RecorderArguments {
-    pub shared: Arc<NodeContext>,
+    pub shared: Arc<Dependencies>,
     pub service: ActorRef<EgressMessage>,
     /// The recording's id.
     pub id: String,

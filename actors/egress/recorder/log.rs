@@ -1,10 +1,10 @@
 //! A recorder's log, in a folder of this node or on another node.
 
+use crate::dependencies::Dependencies;
 use crate::nodes::calls::confirms;
 use crate::nodes::wire::{AppendFile, PART_BYTES_MAX};
 use starling_cluster::member::MemberId;
 use starling_recording::log::{Epoch, LogFolder, LogWriter, SegmentName, Step};
-use starling_rooms::NodeContext;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub(crate) enum Log {
 /// A log on another node.
 #[derive(Debug)]
 pub(crate) struct RemoteLog {
-    shared: Arc<NodeContext>,
+    shared: Arc<Dependencies>,
     to: MemberId,
     /// The recording's id.
     id: String,
@@ -52,7 +52,7 @@ impl Log {
     ///
     /// # Errors
     /// When the folder cannot be created.
-    pub(crate) fn begin(target: LogTarget, epoch: Epoch, id: &str, shared: &Arc<NodeContext>) -> io::Result<Self> {
+    pub(crate) fn begin(target: LogTarget, epoch: Epoch, id: &str, shared: &Arc<Dependencies>) -> io::Result<Self> {
         Ok(match target {
             LogTarget::Local(folder) => Self::Local(LogFolder::create(&folder, epoch)?),
             LogTarget::Remote(to) => {

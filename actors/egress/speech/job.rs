@@ -2,12 +2,12 @@
 
 use super::endpoint::Endpoint;
 use super::sound::{Sound, spooled};
+use crate::dependencies::Dependencies;
 use crate::nodes::fetch_segments::{fetch_missing_segments, link_segments};
 use futures_util::{StreamExt, stream};
 use starling_backoff::Backoff;
 use starling_objects::Objects;
 use starling_protocol::livekit as lk;
-use starling_rooms::NodeContext;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_speech::{Failure, Piece, Transcript};
@@ -24,7 +24,7 @@ const TIMEOUTS_MAX: usize = 3;
 
 #[derive(Debug)]
 pub(super) struct Job<'a> {
-    pub shared: &'a NodeContext,
+    pub shared: &'a Dependencies,
     pub endpoint: &'a Endpoint,
     pub info: &'a lk::EgressInfo,
     /// The recording's folder, which may not exist on this node.

@@ -3,6 +3,7 @@
 
 use super::endpoint::Endpoint;
 use super::job;
+use crate::dependencies::Dependencies;
 use crate::live::transcoders;
 use crate::nodes::calls::confirms;
 use crate::nodes::wire::IsTranscribing;
@@ -14,7 +15,6 @@ use starling_cluster::member::MemberId;
 use starling_jobs::policy::TRANSCRIPTS;
 use starling_jobs::{Effect, Job, Jobs, Owner};
 use starling_objects::{TranscriptJob, TranscriptState};
-use starling_rooms::NodeContext;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_runtime::node_calls::call_all;
@@ -70,7 +70,7 @@ pub(crate) struct Queue {
 
 impl Queue {
     /// Runs as long as the node.
-    pub(crate) async fn run(self, shared: Weak<NodeContext>) {
+    pub(crate) async fn run(self, shared: Weak<Dependencies>) {
         self.clear_folder().await;
         let mut jobs = Jobs::new(TRANSCRIPTS);
         let mut pending = BTreeMap::new();
@@ -98,7 +98,7 @@ impl Queue {
         }
     }
 
-    fn read_catalog(&self, shared: &NodeContext, pending: &mut BTreeMap<String, Pending>) {
+    fn read_catalog(&self, shared: &Dependencies, pending: &mut BTreeMap<String, Pending>) {
         let ids = shared.objects.catalog().pending_transcripts().clone();
         pending.retain(|id, _| ids.contains(id.as_str()));
 
@@ -110,7 +110,7 @@ impl Queue {
     }
 
     /// Makes the transcript, unless another node does.
-    async fn attempt(&self, shared: &NodeContext, id: &str, job: &mut Pending) {
+    async fn attempt(&self, shared: &Dependencies, id: &str, job: &mut Pending) {
         let mut others = transcoders(shared, id);
         others.retain(|node| *node != shared.me);
         job.set_worker(find_worker(shared, id, &others).await);
@@ -127,7 +127,7 @@ impl Queue {
         }
     }
 
-    async fn transcribe(&self, shared: &NodeContext, id: &str) -> Result<(), Unavailable> {
+    async fn transcribe(&self, shared: &Dependencies, id: &str) -> Result<(), Unavailable> {
         shared.objects.complete().await?;
         let entry = shared.objects.entry(id).unwrap_or_default();
         let request = entry.transcript.filter(|it| it.state == TranscriptState::Pending);
@@ -155,7 +155,7 @@ impl Queue {
 }
 
 /// Asks whether the other nodes still have their jobs. A living node gives one up after a failure of its storage.
-async fn check_workers(shared: &NodeContext, pending: &mut BTreeMap<String, Pending>) {
+async fn check_workers(shared: &Dependencies, pending: &mut BTreeMap<String, Pending>) {
     let now = clock::now();
     let check = async |(id, job): (&String, &mut Pending)| {
         let worker = find_worker(shared, id, job.worker.as_slice()).await;
@@ -164,7 +164,7 @@ async fn check_workers(shared: &NodeContext, pending: &mut BTreeMap<String, Pend
     join_all(pending.iter_mut().filter(|(_, it)| it.worker.is_some() && it.next_at <= now).map(check)).await;
 }
 
-async fn find_worker(shared: &NodeContext, id: &str, among: &[MemberId]) -> Option<MemberId> {
+async fn find_worker(shared: &Dependencies, id: &str, among: &[MemberId]) -> Option<MemberId> {
     let answers = call_all(among, |node| confirms(shared, node, IsTranscribing { id: id.into() }).map(Some)).await;
     answers.answered.into_iter().find(|(_, has_job)| *has_job).map(|(worker, _)| worker)
 }

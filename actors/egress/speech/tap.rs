@@ -3,6 +3,7 @@
 
 use super::sessions::{CaptionFeed, CaptionResults, CaptionSessions};
 use super::wanted::Wanted;
+use crate::dependencies::Dependencies;
 use crate::live::transcoders;
 use crate::recorder::{Peer, RecorderState};
 use starling_cluster::member::MemberId;
@@ -12,7 +13,6 @@ use starling_media::command::MediaCommand;
 use starling_media::id::RoomKey;
 use starling_media::packet::rtp;
 use starling_room_logic::{CaptionEvent, RoomInput, Selection};
-use starling_rooms::NodeContext;
 use starling_runtime::{clock, node_calls};
 use starling_speech::Packet;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ const PACKETS_MAX: usize = 800;
 
 #[derive(Debug)]
 pub(crate) struct Tap {
-    pub shared: Arc<NodeContext>,
+    pub shared: Arc<Dependencies>,
     pub sessions: Arc<CaptionSessions>,
     pub room: RoomKey,
     pub worker: usize,
@@ -65,7 +65,7 @@ impl Tap {
             if has_changed && let Some(sections) = state.update_roster(&wanted.borrow_and_update().selected()).sections
             {
                 let command = MediaCommand::SetSenders { peer: peer.id, extensions: ExtensionIds::default(), sections };
-                self.shared.send(self.worker, command).ok()?;
+                self.shared.rooms.send(self.worker, command).ok()?;
             }
 
             let packets = peer.capture.take().0.filter_map(|(_, bytes)| {
@@ -121,6 +121,6 @@ impl Tap {
     }
 
     fn report(&self, event: CaptionEvent) {
-        self.shared.send_to_room(self.room, RoomInput::Caption(event));
+        self.shared.rooms.send_to_room(self.room, RoomInput::Caption(event));
     }
 }

@@ -48,7 +48,7 @@ impl EgressService {
         let requested = egress.request.as_ref().map(requested_webhooks).unwrap_or_default();
         let requested = requested.iter().map(|webhook| webhook.url.clone()).collect();
         let event = webhook(event, reported(egress), Ids::random().sid("EV_"), created_at);
-        self.shared.send_recording_webhook(&event, requested, room);
+        self.shared.rooms.send_recording_webhook(&event, requested, room);
     }
 }
 

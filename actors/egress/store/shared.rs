@@ -2,6 +2,7 @@
 //!
 //! Objects of a recording: `recordings/ID/raw/SEGMENT`, `recordings/ID/result`, `recordings/ID/egress.json`, `recordings/ID/claims/NUMBER`.
 
+use crate::dependencies::Dependencies;
 use crate::nodes::wire::PART_BYTES_MAX;
 use crate::recording::{Recording, Stage};
 use crate::store::disk::{DiskStore, RESULT, RecordingFile, write_segment};
@@ -13,7 +14,6 @@ use starling_jobs::policy::COMPOSITIONS;
 use starling_objects::{Entry, status_key};
 use starling_protocol::livekit as lk;
 use starling_recording::log::SegmentName;
-use starling_rooms::NodeContext;
 use starling_storage::{ObjectError, ObjectPart, Store, log_failure};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -84,7 +84,7 @@ impl UploadedRecordings {
 
 /// Uploads new files of recordings. A recording that fails is tried again in the next round.
 pub(crate) async fn upload_all(
-    shared: &NodeContext,
+    shared: &Dependencies,
     uploads: &UploadedRecordings,
     disk_store: &DiskStore,
     recordings: Vec<Recording>,
@@ -100,7 +100,7 @@ pub(crate) async fn upload_all(
 /// Uploads the files of a recording that are longer than in the store, and then its status. The segment that a recorder still writes is
 /// left out.
 async fn upload(
-    shared: &NodeContext,
+    shared: &Dependencies,
     uploads: &UploadedRecordings,
     disk_store: &DiskStore,
     recording: &Recording,
@@ -156,7 +156,7 @@ fn file_key(id: &str, name: &str) -> String {
 
 /// Reads all recordings in the store, except those in `ended`. `None` if the store lists nothing or lets nothing be read; single
 /// failures leave a recording to the next scan.
-pub(crate) async fn find_recordings(shared: &NodeContext, ended: &BTreeSet<String>) -> Option<Vec<StoredRecording>> {
+pub(crate) async fn find_recordings(shared: &Dependencies, ended: &BTreeSet<String>) -> Option<Vec<StoredRecording>> {
     let Some(store) = shared.storage.shared() else { return Some(Vec::new()) };
     let ids = store.list_folders(RECORDINGS).await.inspect_err(|error| log_failure("list", RECORDINGS, error)).ok()?;
     let is_settled = |id: &str| shared.objects.catalog().get(id).is_some_and(|entry| entry.is_settled);
@@ -172,7 +172,7 @@ pub(crate) async fn find_recordings(shared: &NodeContext, ended: &BTreeSet<Strin
 }
 
 /// Reads a part of a composed file, beginning at byte `from`.
-pub(crate) async fn read_result(shared: &NodeContext, id: &str, from: u64) -> Option<ObjectPart> {
+pub(crate) async fn read_result(shared: &Dependencies, id: &str, from: u64) -> Option<ObjectPart> {
     let store = shared.storage.shared()?;
     if !starling_runtime::ids::is_sid(id, "EG_") {
         return None;
@@ -183,7 +183,7 @@ pub(crate) async fn read_result(shared: &NodeContext, id: &str, from: u64) -> Op
 
 /// Fetches every segment that is longer in the shared store than in the folder `segments`, which has the given lengths.
 pub(crate) async fn fetch_missing_segments(
-    shared: &NodeContext,
+    shared: &Dependencies,
     id: &str,
     segments: &Path,
     lengths: &BTreeMap<SegmentName, u64>,
@@ -206,7 +206,7 @@ pub(crate) async fn fetch_missing_segments(
 
 /// Deletes a recording from the shared store, or only its segments. Returns whether they are gone.
 pub(crate) async fn delete(
-    shared: &NodeContext,
+    shared: &Dependencies,
     uploads: &UploadedRecordings,
     disk_store: &DiskStore,
     id: &str,
@@ -237,7 +237,7 @@ pub(crate) async fn delete(
 
 /// Claims the composition of a recording for this node. Returns the living node that has claimed it before. Without a store that creates
 /// objects atomically there are no claims, and the cluster decides which node composes.
-pub(crate) async fn claim_composition(shared: &NodeContext, id: &str) -> Option<MemberId> {
+pub(crate) async fn claim_composition(shared: &Dependencies, id: &str) -> Option<MemberId> {
     let store = shared.storage.with_atomic_create()?;
     let is_alive = |member: &MemberId| shared.reach.get().loss(&COMPOSITIONS, member).is_none();
     let claimed = claim(store, id, &shared.me, is_alive).await;

@@ -54,7 +54,7 @@ impl Ingress {
 
     /// Whether another node answers the request with yes.
     pub(crate) async fn any_other_node(&self, request: &impl Request<Answer = bool>) -> Result<bool, Unavailable> {
-        let cluster = &*self.rooms.context().cluster;
+        let cluster = &*self.rooms.node().cluster;
         let ask = async |node| call_node(cluster, node, request, CALL_TIMEOUT).await.ok();
         let others = other_nodes(cluster);
         let answers = call_all(&others, &ask).await;

@@ -74,7 +74,7 @@ impl Ingress {
     async fn set_state(&self, id: &str, state: lk::IngressState) {
         let Some(entry) = self.registry.table().get(id).cloned() else { return };
         let state = lk::IngressState { updated_at: now_ns(), ..state };
-        let node = Some(self.rooms.context().me.clone());
+        let node = Some(self.rooms.node().me.clone());
         self.registry.publish(Entry { state_version: next_version(entry.state_version), state, node, ..entry }).await;
     }
 
@@ -84,7 +84,7 @@ impl Ingress {
             return Vec::new();
         }
 
-        let reach = self.rooms.context().reach.get();
+        let reach = self.rooms.node().reach.get();
         let table = self.registry.table();
         let effects = jobs.update(&reach, table.entries().filter_map(Entry::job));
         effects.into_iter().filter_map(|effect| table.get(&effect.started()?)?.whole()).collect()

@@ -57,7 +57,7 @@ impl Ingress {
 
     /// Starts the service, whose tasks run as long as `tasks`.
     pub fn start(rooms: Rooms, routes: &mut Routes, tasks: &mut JoinSet<()>) -> Arc<Self> {
-        let registry = Registry::new(Arc::clone(&rooms.context().cluster), &rooms.context().storage);
+        let registry = Registry::new(Arc::clone(&rooms.node().cluster), rooms.storage());
         let this = Arc::new(Self {
             rooms,
             registry,
@@ -79,7 +79,7 @@ impl Ingress {
 
     /// Ends the WHIP and WHEP sessions that depend on this node with a DTLS alert, on which OBS connects again. After a timeout it would not.
     pub async fn close_sessions(&self) {
-        let had_relays = self.rooms.context().datagram_relays.close_lasting(self.rooms.context());
+        let had_relays = self.rooms.local().datagram_relays().close_lasting(self.rooms.local());
         let sessions = std::mem::take(&mut *self.resources.lock());
         if had_relays || !sessions.is_empty() {
             sessions.into_values().for_each(|stop| drop(stop.send(End::Failed(NODE_STOPPED.into()))));
@@ -224,8 +224,7 @@ impl Ingress {
 
     /// Sends a webhook without the stream key.
     pub(crate) fn announce(&self, event: &str, info: lk::IngressInfo) {
-        let node = self.rooms.context();
-        if node.config.webhook_urls.get().is_empty() {
+        if self.rooms.config().webhook_urls.get().is_empty() {
             return;
         }
 
@@ -237,6 +236,6 @@ impl Ingress {
             created_at: clock::calendar().unix_ms / 1_000,
             ..Default::default()
         };
-        node.webhooks.send([PendingWebhook { id, event: Blob::of(&event), ..PendingWebhook::default() }]);
+        self.rooms.webhooks().send([PendingWebhook { id, event: Blob::of(&event), ..PendingWebhook::default() }]);
     }
 }

@@ -41,13 +41,13 @@ impl Shared {
     /// Sends [`Request::Unregistered`]. Returns whether it has arrived.
     pub(crate) async fn report_unregistered(&self, node: &MemberId, provider: &str) -> bool {
         let request = Request::Unregistered(provider.into());
-        call_node(&*self.rooms.context().cluster, node, &request, STATUS_TIMEOUT).await.is_ok()
+        call_node(&*self.rooms.node().cluster, node, &request, STATUS_TIMEOUT).await.is_ok()
     }
 
     /// Asks another node. Every answer has its status.
     pub(crate) async fn ask(&self, node: &MemberId, request: &Request) -> Result<GatewayStatus> {
         let timeout = if matches!(request, Request::Status) { STATUS_TIMEOUT } else { TIMEOUT };
-        let answer = call_node(&*self.rooms.context().cluster, node, request, timeout).await;
+        let answer = call_node(&*self.rooms.node().cluster, node, request, timeout).await;
         answer
             .map_err(|error| TelephoneError::Unavailable(format!("node {} does not answer: {error}", node.node_id)))?
     }

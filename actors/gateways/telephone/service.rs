@@ -49,10 +49,10 @@ impl Telephone {
         routes: &mut Routes,
         tasks: &mut JoinSet<()>,
     ) -> std::io::Result<Arc<Self>> {
-        let context = Arc::clone(rooms.context());
+        let node = rooms.node().clone();
         let me = rooms.view().borrow().me.clone();
-        let routing = Routing { registry: Registry::new(Arc::clone(&context.cluster), &context.storage), settings };
-        let calls = Registry::new(Arc::clone(&context.cluster), &context.storage);
+        let routing = Routing { registry: Registry::new(Arc::clone(&node.cluster), rooms.storage()), settings };
+        let calls = Registry::new(Arc::clone(&node.cluster), rooms.storage());
         let shared =
             Arc::new(Shared { me, rooms, routing, calls, control: Handle::current(), counting: Mutex::default() });
         let mut runtimes = Runtimes::default();
@@ -140,7 +140,7 @@ impl Telephone {
     /// Hangs up the calls that are left, and lets the node remove its registrations.
     pub async fn close(&self) {
         if let Some(gateway) = &self.gateway {
-            self.shared.rooms.context().cluster.set_draining(true);
+            self.shared.rooms.node().cluster.set_draining(true);
             if gateway.send_to_calls(|_| Some(Input::Stop)) + gateway.status().registrations.len() > 0 {
                 sleep(CLOSING_TIME).await;
             }

@@ -24,7 +24,7 @@ pub(crate) struct Shared {
 
 impl Shared {
     pub(crate) fn reach(&self) -> Reach {
-        self.rooms.context().reach.get()
+        self.rooms.node().reach.get()
     }
 
     /// Changes the table here at once, and at the other nodes without waiting for them.

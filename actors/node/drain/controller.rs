@@ -75,7 +75,7 @@ impl Rooms {
         let why = Some(format!("deadline {} s", plan.deadline.as_secs()));
         self.record_event(EventKind::DrainStarted, why, None);
         self.objects().set_leaving(true);
-        self.context().cluster.set_draining(true);
+        self.node.cluster.set_draining(true);
         self.drain_controller.stage.send_replace(DrainStage::Moving);
 
         let rooms = self.clone();
@@ -91,7 +91,7 @@ impl Rooms {
         metrics::counter!("starling_drain_ended_total", "result" => "cancelled").increment(1);
         self.record_event(EventKind::DrainCancelled, None, None);
         self.objects().set_leaving(false);
-        self.context().cluster.set_draining(false);
+        self.node.cluster.set_draining(false);
         self.drain_controller.stage.send_replace(DrainStage::Serving);
     }
 
@@ -104,7 +104,7 @@ impl Rooms {
         loop {
             let is_over = !matches!(*stage.borrow_and_update(), DrainStage::Moving | DrainStage::Drained);
             view.mark_unchanged();
-            if is_over || !self.context().others_take_rooms() {
+            if is_over || !self.local().others_take_rooms() {
                 return;
             }
             tokio::select! {
@@ -124,7 +124,7 @@ impl Rooms {
     fn must_wait_for_clients(&self) -> bool {
         let clients = TransitClients {
             websockets: self.relayed().0,
-            datagram_relays: self.context().datagram_relays.active_peers(),
+            datagram_relays: self.local().datagram_relays().active_peers(),
         };
         self.drain_controller
             .running
@@ -155,7 +155,7 @@ impl Rooms {
         loop {
             // Rooms add reports and recordings until they have left.
             let has_rooms = !self.placement_snapshot().await.rooms.is_empty();
-            self.logs.finish(self.context()).await;
+            self.logs.finish(self).await;
             let data = self.drain_controller.evacuation.lock().await.pass(self.objects(), self.egress()).await;
             match self.drain_controller.running.lock().as_mut() {
                 Some(running) => running.drain.data = Some(data).filter(|data| !has_rooms || !data.is_empty()),
@@ -173,7 +173,7 @@ impl Rooms {
 
     /// At least this many streams would end with the node. It may both signal and relay one.
     fn streams_left(&self) -> usize {
-        (Arc::strong_count(&self.drain_controller.streams) - 1).max(self.context().datagram_relays.lasting_peers())
+        (Arc::strong_count(&self.drain_controller.streams) - 1).max(self.local().datagram_relays().lasting_peers())
     }
 
     fn data_left(&self) -> Option<DataLeft> {
@@ -240,7 +240,7 @@ impl Rooms {
     }
 
     fn record_event(&self, kind: EventKind, why: Option<String>, took: Option<Duration>) {
-        let to = Some(self.context().me.node_id.clone());
+        let to = Some(self.node.me.node_id.clone());
         let took_ms = took.and_then(|took| u64::try_from(took.as_millis()).ok());
         self.journal().record(kind, EventFacts { to, why, took_ms, ..EventFacts::default() });
     }
@@ -254,7 +254,7 @@ impl Rooms {
         let rooms = left.into_iter().take(DRAIN_ROOMS_LISTED_MAX).map(remaining);
 
         DrainProgress {
-            node: self.context().me.node_id.clone(),
+            node: self.node.me.node_id.clone(),
             stage,
             rooms_left,
             rooms: rooms.collect(),

@@ -60,7 +60,7 @@ impl Handler<PreviewDrain> for Rooms {
 
 impl Handler<Cordon> for Rooms {
     async fn handle(&self, _: &MemberId, Cordon(is_cordoned): Cordon) -> Result<DrainProgress, CallRejection> {
-        self.context().cluster.set_ready(!is_cordoned);
+        self.node.cluster.set_ready(!is_cordoned);
         metrics::gauge!("starling_node_cordoned").set(f64::from(is_cordoned));
         Ok(self.drain_progress().await)
     }
@@ -69,7 +69,7 @@ impl Handler<Cordon> for Rooms {
 impl Handler<SetRoles> for Rooms {
     async fn handle(&self, _: &MemberId, SetRoles(roles): SetRoles) -> Result<DrainProgress, CallRejection> {
         tracing::info!(?roles, "an operator changed the roles of this node");
-        self.context().cluster.set_roles(roles);
+        self.node.cluster.set_roles(roles);
         Ok(self.drain_progress().await)
     }
 }
@@ -117,14 +117,14 @@ impl Handler<Forget> for Rooms {
         }
 
         // Also for a node that is not listed: the next start may still try its address.
-        self.context().cluster.forget(&node);
+        self.node.cluster.forget(&node);
         Ok(if member.is_some_and(Member::is_listed) { ForgetOutcome::Done } else { ForgetOutcome::Unknown })
     }
 }
 
 impl Handler<ListBackhauls> for Rooms {
     async fn handle(&self, _: &MemberId, _: ListBackhauls) -> Result<Vec<BackhaulReport>, CallRejection> {
-        Ok(self.context().backhauls.reports())
+        Ok(self.backhauls.reports())
     }
 }
 

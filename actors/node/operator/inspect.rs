@@ -23,12 +23,12 @@ impl Rooms {
                 Some((_, fullest)) => answer_ms(fullest).await,
                 None => None,
             };
-            let failures = &self.context().failures;
+            let failures = self.local().failures();
 
             let failures = match kind {
                 "room" => failures.rooms.load(Ordering::Relaxed),
                 "participant" => failures.participants.load(Ordering::Relaxed),
-                "recorder" => failures.recorders.load(Ordering::Relaxed),
+                "recorder" => self.egress().failed_recorders(),
                 _ => 0,
             };
 

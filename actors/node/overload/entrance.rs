@@ -85,7 +85,7 @@ impl Rooms {
 
     /// Records the people who leave, for as long as the future is polled.
     pub(super) async fn keep_seats(&self) {
-        let mut departures = self.context().departures.subscribe();
+        let mut departures = self.local().departures();
         loop {
             match departures.recv().await {
                 Ok(person) => self.overload.departed().add(person, clock::now()),
@@ -135,7 +135,7 @@ impl Rooms {
     /// The refusal of a new room, if every node keeps its remaining capacity for the rooms that it has.
     pub(crate) fn new_room_refusal(&self) -> Option<JoinError> {
         let refuses = |NodeMetadata { member, load, capacity, .. }: &NodeMetadata| {
-            if *member == self.context().me {
+            if *member == self.node.me {
                 return self.overload.admission().is_some_and(|admission| admission.refuses_rooms());
             }
             load.participants as usize >= PARTICIPANTS_MIN
@@ -151,7 +151,6 @@ impl Rooms {
 
     /// Whether the person is in the meeting already: the client resumes, was moved here or told to join again, has just left, or replaces its session.
     fn is_return(&self, join: &Join) -> bool {
-        let context = self.context();
         if join.parameters.reconnect || join.rejoins {
             return true;
         }
@@ -169,9 +168,9 @@ impl Rooms {
             return true;
         }
 
-        let same = context.participants.iter().filter(|entry| entry.identity == join.claims.sub);
+        let same = self.local().participants().iter().filter(|entry| entry.identity == join.claims.sub);
         let rooms: Vec<_> = same.map(|entry| entry.room).collect();
-        rooms.iter().any(|key| context.rooms.get(key).is_some_and(|room| room.name == *join.destination()))
+        rooms.iter().any(|key| self.local().rooms().get(key).is_some_and(|room| room.name == *join.destination()))
     }
 }
 

@@ -64,10 +64,9 @@ impl Rooms {
     }
 
     async fn watch_load(&self, read_cpu_limit: fn() -> u32) {
-        let context = self.context();
         let mut governor = Governor::default();
         let mut relief = Relief::default();
-        let mut applied = vec![Shedding::NONE; context.media.worker_count()];
+        let mut applied = vec![Shedding::NONE; self.media.worker_count()];
         let mut refuses_rooms = false;
         let mut seen = Arc::clone(&self.view().borrow());
         let mut before = (clock::now(), process_cpu_time());
@@ -79,7 +78,7 @@ impl Rooms {
             // The interval ends this wait.
             let _ = timeout(INTERVAL, self.prepare_takeovers(&mut seen, &mut governor, &mut applied)).await;
             let control_lag = clock::now().saturating_duration_since(before.0 + INTERVAL);
-            let pressure = measure(&context.media).await;
+            let pressure = measure(&self.media).await;
             let now = clock::now();
             let cpu = process_cpu_time();
             let length = now.saturating_duration_since(before.0);
@@ -99,16 +98,16 @@ impl Rooms {
                 cpu_share: cpu_millicores / f64::from(cpu_limit_millicores),
                 media_part: media_millicores / cpu_millicores.max(1.0),
                 control_lag,
-                participants: context.participants.len(),
+                participants: self.local().participants().len(),
                 has_joins: self.overload.admission().is_some_and(|admission| admission.has_joins(now - length)),
                 pressure,
             };
             governor.handle(&sample, now);
             report(&governor, &sample, was_overloaded);
-            apply(&context.media, governor.shedding(), &mut applied);
+            apply(&self.media, governor.shedding(), &mut applied);
             self.overload.level.store(governor.shedding().level(), Ordering::Relaxed);
             if sample.starves_signalling() {
-                yield_to_signalling(&context.media);
+                yield_to_signalling(&self.media);
             }
 
             let participants = sample.participants;
@@ -126,7 +125,7 @@ impl Rooms {
                 }
             }
 
-            if relief.is_due(is_overloaded && context.config.rebalance_percent > 0, now) {
+            if relief.is_due(is_overloaded && self.config.rebalance_percent > 0, now) {
                 let view = Arc::clone(&self.view().borrow());
                 for planned in relief.plan(&view, self.movable_rooms(), now) {
                     tokio::spawn(pass_on(self.clone(), planned.clone()));
@@ -137,11 +136,10 @@ impl Rooms {
 
     /// Reduces video as soon as a host is lost whose people will not fit here. Never returns.
     async fn prepare_takeovers(&self, seen: &mut Arc<View>, governor: &mut Governor, applied: &mut [Shedding]) {
-        let context = self.context();
         let mut views = self.view();
         while let Ok(view) = views.wait_for(|view| !Arc::ptr_eq(view, seen)).await.map(|view| Arc::clone(&view)) {
-            governor.expect(expected_people(seen, &view), context.participants.len(), clock::now());
-            apply(&context.media, governor.shedding(), applied);
+            governor.expect(expected_people(seen, &view), self.local().participants().len(), clock::now());
+            apply(&self.media, governor.shedding(), applied);
             *seen = view;
         }
         std::future::pending().await
@@ -149,7 +147,7 @@ impl Rooms {
 
     fn movable_rooms(&self) -> Vec<MovableRoom> {
         let served = self.served();
-        let rooms = self.context().rooms.iter().filter(|entry| served.contains(entry.key())).map(|entry| MovableRoom {
+        let rooms = self.local().rooms().iter().filter(|entry| served.contains(entry.key())).map(|entry| MovableRoom {
             name: entry.name.clone(),
             participants: entry.movable.load(Ordering::Relaxed),
             is_noticed: entry.noticing.load(Ordering::Relaxed) > 0,

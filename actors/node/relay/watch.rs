@@ -18,7 +18,7 @@ pub(crate) async fn run(rooms: Rooms) {
     let mut view = rooms.view();
     view.mark_changed();
 
-    let prompt = || rooms.context().replace_all_connections();
+    let prompt = || rooms.local().replace_all_connections();
     let mut isolation = std::pin::pin!(isolation::release_clients(rooms.view(), prompt).fuse());
     loop {
         let relay = &rooms.relay;

@@ -6,12 +6,13 @@ mod recovery;
 
 pub(crate) use recovery::recover;
 
+use crate::Rooms;
 use futures_util::future::join_all;
 use log::{Observed, RoomLog, STEP_MS};
 use starling_cluster::View;
 use starling_media::command::LinkSample;
 use starling_media::id::RoomKey;
-use starling_rooms::{NodeContext, RoomMessage};
+use starling_rooms::RoomMessage;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::{Unavailable, ask};
 use starling_runtime::clock;
@@ -38,41 +39,41 @@ pub(crate) struct RoomLogs {
 
 impl RoomLogs {
     /// Returns only on a node that stores nothing.
-    pub(crate) async fn run(&self, context: &NodeContext) {
+    pub(crate) async fn run(&self, rooms: &Rooms) {
         let mut steps = interval(Duration::from_millis(STEP_MS.unsigned_abs()));
         steps.set_missed_tick_behavior(MissedTickBehavior::Skip);
-        while context.storage.stores().next().is_some() {
+        while rooms.storage().stores().next().is_some() {
             steps.tick().await;
-            self.sample(context).await;
-            self.store(context).await;
-            self.finish(context).await;
+            self.sample(rooms).await;
+            self.store(rooms).await;
+            self.finish(rooms).await;
         }
     }
 
-    async fn sample(&self, context: &NodeContext) {
+    async fn sample(&self, rooms: &Rooms) {
         let mut logs = self.logs.lock().await;
         let mut notes = BTreeMap::<_, Vec<_>>::new();
-        for note in context.join_notes.take() {
+        for note in rooms.local().take_join_notes() {
             notes.entry((note.room, note.identity.clone())).or_default().push(note);
         }
-        for room in served(context) {
+        for room in served(rooms) {
             logs.entry(room).or_insert_with(|| RoomLog::new(Ids::random().sid("")));
         }
 
-        if context.participants.is_empty() {
+        if rooms.local().participants().is_empty() {
             return;
         }
 
-        let measured = context.link_samples().await;
+        let measured = rooms.local().link_samples().await;
         let now_ms = clock::calendar().unix_ms;
-        let view = context.cluster.view().borrow().clone();
-        for participant in &context.participants {
+        let view = rooms.node.cluster.view().borrow().clone();
+        for participant in rooms.local().participants() {
             let Some(log) = logs.get_mut(&participant.room) else { continue };
             let links: Vec<LinkSample> =
                 participant.peers.iter().filter_map(|peer| measured.get(peer).copied()).collect();
             let notes = notes.remove(&(participant.room, participant.identity.clone())).unwrap_or_default();
-            let node = context.me.node_id.as_str();
-            let transport = links.first().map(|link| transport(link, &view, !context.config.ice_servers.is_empty()));
+            let node = rooms.node.me.node_id.as_str();
+            let transport = links.first().map(|link| transport(link, &view, !rooms.config.ice_servers.is_empty()));
 
             log.observe(
                 Observed { node, sid: &participant.sid, identity: &participant.identity, links, transport, notes },
@@ -81,7 +82,7 @@ impl RoomLogs {
         }
     }
 
-    async fn store(&self, context: &NodeContext) {
+    async fn store(&self, rooms: &Rooms) {
         let mut logs = self.logs.lock().await;
         let now_ms = clock::calendar().unix_ms;
         let mut rows = Vec::new();
@@ -89,12 +90,12 @@ impl RoomLogs {
             if !log.is_due(now_ms) {
                 continue;
             }
-            let Some(actor) = context.rooms.get(key).map(|room| room.actor.clone()) else { continue };
+            let Some(actor) = rooms.local().rooms().get(key).map(|room| room.actor.clone()) else { continue };
             let Some((room, report)) = ask(&actor, |reply| RoomMessage::ReportSoFar { reply }).await else { continue };
 
             log.room = room.as_ref().map(Blob::of);
             log.report = report;
-            log.others = other_nodes(&*context.cluster);
+            log.others = other_nodes(&*rooms.node.cluster);
 
             let row = serde_json::to_vec(log).unwrap_or_default();
             log.stored = (now_ms, row.len());
@@ -102,18 +103,18 @@ impl RoomLogs {
             rows.push((log.id.clone(), Some(row)));
         }
 
-        if let Some(database) = context.storage.database() {
+        if let Some(database) = rooms.storage().database() {
             // The failure is logged, and each row is written again.
             let _ = database.write(TABLE, rows).await;
         }
     }
 
     /// Leaves only the rows of running rooms in the database.
-    pub(crate) async fn close_ended(&self, context: &NodeContext) -> Result<(), Unavailable> {
+    pub(crate) async fn close_ended(&self, rooms: &Rooms) -> Result<(), Unavailable> {
         let is_recovering = |_| Unavailable::new("the meetings that its last crash has interrupted are not closed yet");
         timeout(RECOVERY_WAIT, self.recovered.wait()).await.map_err(is_recovering)?;
 
-        self.finish(context).await;
+        self.finish(rooms).await;
         if self.logs.lock().await.values().any(|log| log.failures > 0) {
             return Err(Unavailable::new("the storage has not accepted the log of a room"));
         }
@@ -121,12 +122,11 @@ impl RoomLogs {
     }
 
     /// Stores the connections of the rooms that have ended or moved away.
-    pub(crate) async fn finish(&self, context: &NodeContext) {
+    pub(crate) async fn finish(&self, rooms: &Rooms) {
         let mut logs = self.logs.lock().await;
-        let served = served(context);
+        let served = served(rooms);
         let ended: Vec<_> = logs.iter().filter(|(key, _)| !served.contains(key)).collect();
-        let attempts: Vec<_> =
-            ended.into_iter().map(|(key, log)| async { (*key, close(context, log).await) }).collect();
+        let attempts: Vec<_> = ended.into_iter().map(|(key, log)| async { (*key, close(rooms, log).await) }).collect();
         for (key, is_closed) in join_all(attempts).await {
             match logs.get_mut(&key) {
                 Some(log) if !is_closed && log.failures < ATTEMPTS_MAX => log.failures += 1,
@@ -137,23 +137,23 @@ impl RoomLogs {
 }
 
 /// Turns a row into a part of its room's report. Returns whether that has succeeded.
-async fn close(context: &NodeContext, log: &RoomLog) -> bool {
+async fn close(rooms: &Rooms, log: &RoomLog) -> bool {
     if let Some((id, part)) = log.connections()
-        && context.objects.add_report(&id, part).await.is_err()
+        && rooms.objects.add_report(&id, part).await.is_err()
     {
         return false;
     }
-    let Some(database) = context.storage.database() else { return true };
+    let Some(database) = rooms.storage().database() else { return true };
     database.write(TABLE, vec![(log.id.clone(), None)]).await.is_ok()
 }
 
 /// Without the rooms that have moved away, whose actors stay for a while.
-fn served(context: &NodeContext) -> BTreeSet<RoomKey> {
+fn served(rooms: &Rooms) -> BTreeSet<RoomKey> {
     let actors: Vec<_> =
-        context.rooms.iter().map(|room| (*room.key(), room.name.clone(), room.actor.get_id())).collect();
+        rooms.local().rooms().iter().map(|room| (*room.key(), room.name.clone(), room.actor.get_id())).collect();
     actors
         .into_iter()
-        .filter(|(_, name, id)| context.served.get(name).is_some_and(|it| it.get_id() == *id))
+        .filter(|(_, name, id)| rooms.local().served().get(name).is_some_and(|it| it.get_id() == *id))
         .map(|it| it.0)
         .collect()
 }

@@ -2,11 +2,11 @@
 
 use super::log::RoomLog;
 use super::{TABLE, close};
+use crate::Rooms;
 use futures_util::future::join_all;
 use starling_cluster::View;
 use starling_protocol::livekit as lk;
 use starling_room_logic::PendingWebhook;
-use starling_rooms::NodeContext;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
 use starling_storage::log_failure;
@@ -20,15 +20,12 @@ const ANY_NODE_WAIT: Duration = Duration::from_secs(300);
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 /// Reads the rows, before this process writes any, and returns the work on them. `find` lists the rooms of the cluster with a name.
-pub(crate) async fn recover<F>(
-    context: &NodeContext,
-    find: impl Fn(String) -> F + Send + Sync,
-) -> impl Future<Output = ()>
+pub(crate) async fn recover<F>(rooms: &Rooms, find: impl Fn(String) -> F + Send + Sync) -> impl Future<Output = ()>
 where
     F: Future<Output = Result<Vec<lk::Room>, Unavailable>> + Send,
 {
     let mut logs: Vec<RoomLog> = Vec::new();
-    if let Some(database) = context.storage.database() {
+    if let Some(database) = rooms.storage().database() {
         for row in database.read(TABLE).await.unwrap_or_default() {
             logs.extend(serde_json::from_slice(&row).inspect_err(|error| log_failure("read", TABLE, error)).ok());
         }
@@ -37,11 +34,11 @@ where
     async move {
         let find = &find;
         let ends = logs.into_iter().map(|log| async move {
-            await_others(context, &log).await;
-            while end_if_lost(context, &log, find(log.report.room.to_string()).await).await.is_err() {
+            await_others(rooms, &log).await;
+            while end_if_lost(rooms, &log, find(log.report.room.to_string()).await).await.is_err() {
                 sleep(RETRY_PAUSE).await;
             }
-            while !close(context, &log).await {
+            while !close(rooms, &log).await {
                 sleep(RETRY_PAUSE).await;
             }
         });
@@ -49,8 +46,8 @@ where
     }
 }
 
-async fn await_others(context: &NodeContext, log: &RoomLog) {
-    let mut view = context.cluster.view();
+async fn await_others(rooms: &Rooms, log: &RoomLog) {
+    let mut view = rooms.node.cluster.view();
     let has_all = |view: &View| log.others.iter().all(|other| view.living().any(|it| it.id.node_id == other.node_id));
     if timeout(ALL_NODES_WAIT, view.wait_for(|view| has_all(view))).await.is_err() {
         let _ = timeout(ANY_NODE_WAIT, view.wait_for(|view| view.living().count() > 1)).await;
@@ -58,12 +55,12 @@ async fn await_others(context: &NodeContext, log: &RoomLog) {
 }
 
 async fn end_if_lost(
-    context: &NodeContext,
+    rooms: &Rooms,
     log: &RoomLog,
     running: Result<Vec<lk::Room>, Unavailable>,
 ) -> Result<(), Unavailable> {
     let Some(room) = log.room.as_ref().and_then(|room| room.read::<lk::Room>().ok()) else { return Ok(()) };
-    let has_survivor = log.others.iter().any(|other| context.cluster.view().borrow().alive(other).is_some());
+    let has_survivor = log.others.iter().any(|other| rooms.node.cluster.view().borrow().alive(other).is_some());
 
     // A room that nobody has joined leaves no report by which its end could be known.
     if running?.iter().any(|it| it.sid == room.sid) || has_survivor && log.report.participants.is_empty() {
@@ -75,16 +72,16 @@ async fn end_if_lost(
         sleep(RETRY_PAUSE).await;
     }
 
-    if context.objects.report(&room.sid).await?.is_some() || context.objects.catalog().is_deleted(&room.sid) {
+    if rooms.objects.report(&room.sid).await?.is_some() || rooms.objects.catalog().is_deleted(&room.sid) {
         return Ok(());
     }
 
     tracing::warn!(room = room.name, "room ended with the previous process of this node");
     if !log.report.participants.is_empty() {
-        context.objects.write_report(log.report.clone());
+        rooms.objects.write_report(log.report.clone());
     }
 
-    if !context.config.webhook_urls.get().is_empty() {
+    if !rooms.config.webhook_urls.get().is_empty() {
         // Two former hosts send the same id.
         let id = room.sid.replace("RM_", "EV_");
         let room_created_ms = room.creation_time_ms;
@@ -97,7 +94,7 @@ async fn end_if_lost(
             ..Default::default()
         };
 
-        context.webhooks.send([PendingWebhook {
+        rooms.webhooks.send([PendingWebhook {
             id,
             event: Blob::of(&event),
             room_created_ms,

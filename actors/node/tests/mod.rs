@@ -317,7 +317,7 @@ async fn shutdown_sends_leave_and_removes_all_sessions() {
     for session in [&mut alice, &mut bob] {
         assert_eq!(expect_leave(session).await, (DisconnectReason::ServerShutdown, Action::Disconnect));
     }
-    assert!(node.rooms.context().peers.total() == 0 && node.rooms.context().participants.is_empty());
+    assert!(node.rooms.local().peers().total() == 0 && node.rooms.local().participants().is_empty());
     assert!(matches!(node.rooms.join(join("c", "carol")).await, Err(JoinError::Unavailable { .. })));
 }
 
@@ -330,10 +330,10 @@ async fn repeated_joins_and_leaves_leave_no_entries_behind() {
         settle().await;
     }
 
-    let context = node.rooms.context();
-    assert_eq!((context.participants.len(), context.peers.total(), context.rooms.len()), (0, 0, 1));
+    let context = node.rooms.local();
+    assert_eq!((context.participants().len(), context.peers().total(), context.rooms().len()), (0, 0, 1));
     tokio::time::sleep(Duration::from_secs(30)).await;
-    assert!(context.rooms.is_empty());
+    assert!(context.rooms().is_empty());
     assert!(node.rooms.snapshot().await.rooms.is_empty());
 }
 

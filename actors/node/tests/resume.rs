@@ -128,7 +128,7 @@ async fn node_at_its_track_limit_accepts_only_resumes() {
 
     let alice = node.rooms.join(alice).await.unwrap();
     let alice_sid = sid(&alice);
-    let entry = node.rooms.context().rooms.iter().next().unwrap().actor.clone();
+    let entry = node.rooms.local().rooms().iter().next().unwrap().actor.clone();
 
     let facts = starling_room_logic::TrackFacts {
         key: starling_media::id::TrackKey(900),

@@ -10,9 +10,9 @@ use std::pin::pin;
 async fn recording_events_sent_while_the_room_closes_are_all_delivered() {
     let node = Node::start(|config| config.webhook_urls.set(vec!["http://receiver.invalid".into()])).await;
     let _alice = node.join("room", "alice").await;
-    let context = node.rooms.context();
-    let room = *context.rooms.iter().next().unwrap().key();
-    let mut sent = context.webhooks.queue.take_receiver().unwrap();
+    let context = node.rooms.local();
+    let room = *context.rooms().iter().next().unwrap().key();
+    let mut sent = node.rooms.webhooks.queue.take_receiver().unwrap();
 
     // Each poll of the call is followed by an event, before the room's actor can run.
     let mut ids = Vec::new();
@@ -31,7 +31,7 @@ async fn recording_events_sent_while_the_room_closes_are_all_delivered() {
 
     settle().await;
 
-    assert!(context.rooms.is_empty());
+    assert!(context.rooms().is_empty());
     let sent = std::iter::from_fn(|| sent.try_recv().ok()).filter_map(|message| match message {
         WebhookMessage::Send { event, .. } if ids.contains(&event.id) => Some(event.id.clone()),
         _ => None,

@@ -4,7 +4,7 @@
 //! addresses. It would answer the checks that the client sends to this node as its standby, and would keep the client's
 //! paths when the room returns. So it is dropped as soon as this node stores or imports the session's connections.
 
-use crate::node_context::{NodeContext, PEERS_TIMEOUT};
+use crate::local_rooms::{LocalRooms, PEERS_TIMEOUT};
 use starling_media::command::MediaCommand;
 use starling_media::id::{PeerId, RoomKey};
 use starling_protocol::RoomName;
@@ -49,7 +49,7 @@ impl FormerPeers {
     }
 }
 
-impl NodeContext {
+impl LocalRooms {
     /// Drops the former peers of a session without a DTLS alert. Returns their workers.
     pub(crate) fn drop_former_peers(&self, room: &RoomName, sid: &str) -> BTreeSet<usize> {
         let peers = self.former_peers.lock().take(room, sid);

@@ -5,7 +5,7 @@ use crate::continuity::migration::migrate_out::PACK_TIMEOUT;
 use crate::continuity::migration::wire::{FindSuccessors, TRANSFER_TIMEOUT};
 use crate::continuity::replication::message::MERGE_TIMEOUT;
 use crate::continuity::replication::send::merge_into;
-use crate::node_context::NodeContext;
+use crate::local_rooms::LocalRooms;
 use crate::participant::message::ParticipantMessage;
 use crate::placement::message::PlacementMessage;
 use crate::room::message::RoomMessage;
@@ -32,7 +32,7 @@ const LOCATE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A room that this node has lost.
 struct LostRoom {
-    context: Arc<NodeContext>,
+    context: Arc<LocalRooms>,
     placement: ActorRef<PlacementMessage>,
     name: RoomName,
     participants: BTreeMap<String, ActorRef<ParticipantMessage>>,

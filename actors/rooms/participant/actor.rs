@@ -1,7 +1,7 @@
 //! Participant actor: performs the effects of [`ParticipantState`].
 
 use crate::continuity::migration::session_migration::SessionMigration;
-use crate::node_context::{NodeContext, ParticipantEntry};
+use crate::local_rooms::{LocalRooms, ParticipantEntry};
 use crate::participant::checkpoint::CheckpointSchedule;
 use crate::participant::message::ParticipantMessage;
 use crate::participant::state::{ParticipantEffect, ParticipantState, SessionPlace};
@@ -39,7 +39,7 @@ pub(crate) struct ParticipantActor;
 /// Arguments of a participant actor.
 #[derive(Debug)]
 pub(crate) struct ParticipantArguments {
-    pub context: Arc<NodeContext>,
+    pub context: Arc<LocalRooms>,
     pub room: ActorRef<RoomMessage>,
     pub room_key: RoomKey,
     pub worker: usize,
@@ -54,7 +54,7 @@ pub(crate) struct ParticipantArguments {
 #[derive(Debug)]
 pub(crate) struct RunningParticipant {
     pub state: ParticipantState,
-    pub context: Arc<NodeContext>,
+    pub context: Arc<LocalRooms>,
     pub room: ActorRef<RoomMessage>,
     pub worker: usize,
     /// Media commands that are queued while the peers move to another worker.
@@ -459,7 +459,7 @@ impl RunningParticipant {
 
 /// The first state of a session at this worker.
 pub(crate) fn initial_state(
-    context: &NodeContext,
+    context: &LocalRooms,
     room_key: RoomKey,
     worker: usize,
     start: SessionStart,

@@ -4,7 +4,7 @@ use crate::continuity::awaited_connections::AwaitedConnections;
 use crate::continuity::checkpoint::host::Connections;
 use crate::continuity::checkpoint::serve::Claim;
 use crate::continuity::replication::message::ReplicaStoreMessage;
-use crate::node_context::{NodeContext, RoomEntry};
+use crate::local_rooms::{LocalRooms, RoomEntry};
 use crate::placement::message::PlacementMessage;
 use crate::room::message::RoomMessage;
 use crate::room::state::{Caller, RunningRoom};
@@ -35,7 +35,7 @@ pub(crate) struct RoomActor;
 /// Start arguments of a room actor.
 #[derive(Debug)]
 pub(crate) struct RoomArguments {
-    pub context: Arc<NodeContext>,
+    pub context: Arc<LocalRooms>,
     pub key: RoomKey,
     pub name: RoomName,
     pub worker: usize,

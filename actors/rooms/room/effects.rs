@@ -3,7 +3,7 @@
 use crate::continuity::replication::message::ReplicaStoreMessage;
 use crate::continuity::replication::replica_search::await_drop;
 use crate::continuity::replication::send::send_replication;
-use crate::node_context::{BreakoutCommand, WantedRoom};
+use crate::local_rooms::{BreakoutCommand, WantedRoom};
 use crate::participant::message::ParticipantMessage;
 use crate::placement::message::PlacementMessage;
 use crate::room::message::RoomMessage;

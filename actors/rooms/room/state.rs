@@ -4,7 +4,7 @@ use crate::continuity::awaited_connections::AwaitedConnections;
 use crate::continuity::checkpoint::host::Connections;
 use crate::continuity::migration::migrate_out::OutgoingMigration;
 use crate::continuity::replication::message::ReplicaStoreMessage;
-use crate::node_context::{NodeContext, RoomEntry};
+use crate::local_rooms::{LocalRooms, RoomEntry};
 use crate::participant::message::ParticipantMessage;
 use crate::placement::message::PlacementMessage;
 use crate::room::message::RoomMessage;
@@ -25,7 +25,7 @@ use tracing::Span;
 pub(crate) struct RunningRoom {
     pub core: HostedRoom,
     pub myself: ActorRef<RoomMessage>,
-    pub context: Arc<NodeContext>,
+    pub context: Arc<LocalRooms>,
     pub entry: RoomEntry,
     pub supervisor: ActorCell,
     pub placement: ActorRef<PlacementMessage>,

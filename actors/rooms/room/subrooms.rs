@@ -1,6 +1,6 @@
 //! Messages between the parts of a large room, and a subroom's search for its root.
 
-use crate::node_context::NodeContext;
+use crate::local_rooms::LocalRooms;
 use crate::placement::actor::PLACEMENT_TIMEOUT;
 use crate::placement::message::PlacementMessage;
 use crate::room::message::RoomMessage;
@@ -22,7 +22,7 @@ pub(crate) const SUBROOMS: Service = Service::new("subrooms", Topic(0x0c00));
 const WAITING_MAX: usize = 65_536;
 
 /// Handles a message of another node.
-pub(crate) fn receive(context: &NodeContext, from: MemberId, body: &[u8]) {
+pub(crate) fn receive(context: &LocalRooms, from: MemberId, body: &[u8]) {
     match decode(body) {
         Ok(message) => deliver(context, from, Box::new(message)),
         Err(error) => {
@@ -33,7 +33,7 @@ pub(crate) fn receive(context: &NodeContext, from: MemberId, body: &[u8]) {
 }
 
 /// Passes a message to its room on this node, or refuses it.
-fn deliver(context: &NodeContext, from: MemberId, message: Box<SubroomMessage>) {
+fn deliver(context: &LocalRooms, from: MemberId, message: Box<SubroomMessage>) {
     let room = context.served.get(message.receiver()).map(|room| room.clone());
     match room.zip(Admission::take(&context.subroom_messages, WAITING_MAX)) {
         // The sender notices the silence of a room that ends meanwhile.
@@ -50,7 +50,7 @@ fn deliver(context: &NodeContext, from: MemberId, message: Box<SubroomMessage>) 
 }
 
 /// Returns the message if it was not sent.
-fn send(context: &NodeContext, to: &MemberId, message: Box<SubroomMessage>) -> Option<Box<SubroomMessage>> {
+fn send(context: &LocalRooms, to: &MemberId, message: Box<SubroomMessage>) -> Option<Box<SubroomMessage>> {
     if *to == context.me {
         deliver(context, to.clone(), message);
         return None;

@@ -1,7 +1,7 @@
 //! Assignment of participants to media workers. A large room spreads over the workers of its node: once the home worker
 //! has its share, new participants go to the least loaded worker. Existing ones are not moved.
 
-use crate::node_context::NodeContext;
+use crate::local_rooms::LocalRooms;
 use bytes::Bytes;
 use starling_media::codec::Channel;
 use starling_media::command::MediaCommand;
@@ -19,7 +19,7 @@ pub(crate) fn choose_worker(home: usize, share: usize, at_home: usize, of_node: 
 }
 
 /// Peers of a room by worker.
-pub(crate) fn peers_by_worker(context: &NodeContext, room: RoomKey) -> BTreeMap<usize, Vec<PeerId>> {
+pub(crate) fn peers_by_worker(context: &LocalRooms, room: RoomKey) -> BTreeMap<usize, Vec<PeerId>> {
     let mut peers: BTreeMap<usize, Vec<PeerId>> = BTreeMap::new();
     for (peer, entry) in context.peers.of_room(room) {
         peers.entry(entry.worker).or_default().push(peer);
@@ -28,7 +28,7 @@ pub(crate) fn peers_by_worker(context: &NodeContext, room: RoomKey) -> BTreeMap<
 }
 
 /// Sends a data message to the worker of each receiver, in order.
-pub(crate) fn send_data(context: &NodeContext, home: usize, peers: Vec<PeerId>, channel: Channel, payload: &Bytes) {
+pub(crate) fn send_data(context: &LocalRooms, home: usize, peers: Vec<PeerId>, channel: Channel, payload: &Bytes) {
     let mut receivers: BTreeMap<usize, Vec<PeerId>> = BTreeMap::new();
     for peer in peers {
         let worker = context.peers.get(&peer).map_or(home, |entry| entry.worker);

@@ -3,7 +3,7 @@
 use crate::continuity::replication::message::{MERGE_TIMEOUT, ReplicaStoreMessage};
 use crate::continuity::replication::replica_search::merge_late_replicas;
 use crate::continuity::replication::send::merge_into;
-use crate::node_context::NodeContext;
+use crate::local_rooms::LocalRooms;
 use crate::participant::message::ParticipantMessage;
 use crate::placement::message::PlacementMessage;
 use crate::room::actor::{RoomActor, RoomArguments};
@@ -36,7 +36,7 @@ pub(crate) struct SupervisorActor;
 #[derive(Debug)]
 pub(crate) struct Supervisor {
     pub state: SupervisorState,
-    pub context: Arc<NodeContext>,
+    pub context: Arc<LocalRooms>,
     pub placement: ActorRef<PlacementMessage>,
     pub replica_store: ActorRef<ReplicaStoreMessage>,
 }

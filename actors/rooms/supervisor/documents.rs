@@ -2,7 +2,7 @@
 
 use crate::continuity::replication::message::{ReplicaStoreMessage, TakenReplica};
 use crate::continuity::replication::replica_search::{SearchResult, age, search};
-use crate::node_context::NodeContext;
+use crate::local_rooms::LocalRooms;
 use crate::supervisor::message::FoundDocument;
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
@@ -22,7 +22,7 @@ pub(super) enum Source {
 
 /// The document that a room continues from: this node's replica, or a later one.
 pub(super) async fn find_document(
-    context: &NodeContext,
+    context: &LocalRooms,
     replica_store: &ActorRef<ReplicaStoreMessage>,
     room: &RoomName,
     epoch: &Epoch,

@@ -16,6 +16,8 @@ pub mod service;
 pub mod simulation;
 pub mod span;
 pub mod steady_clock;
+mod this_node;
 pub mod zones;
 
 pub use starling_actor_types::{address, blob, bucket, encoding, ids, live_setting, stream_url};
+pub use this_node::ThisNode;

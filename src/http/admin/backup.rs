@@ -29,7 +29,7 @@ pub(super) async fn backup(
     ConnectInfo(remote): ConnectInfo<SocketAddr>,
 ) -> Result<Response, Refusal> {
     let keys = state.keys.get().iter().map(|(key, _)| key.to_owned()).collect();
-    let archive = export(state.node()?.clone(), &tables(&state).await?, keys).await?;
+    let archive = export(state.rooms()?.clone(), &tables(&state).await?, keys).await?;
     record(&state, who, remote, "backup")?;
     Ok(([(header::CONTENT_TYPE, TAR)], Body::from_stream(archive)).into_response())
 }
@@ -50,7 +50,7 @@ pub(super) async fn restore(
     }
 
     let input = body.into_data_stream().map_err(std::io::Error::other).boxed();
-    match import(state.node()?.objects(), state.eraser()?, &tables(&state).await?, &state.keys.get(), input).await {
+    match import(state.rooms()?.objects(), state.eraser()?, &tables(&state).await?, &state.keys.get(), input).await {
         Ok(restored) => record(&state, who, remote, "restore").and_then(|()| answer(restored)),
         Err(PutError::Body(error)) => Err(Refusal::Body(error.to_string())),
         Err(PutError::Storage(error)) => Err(error.into()),
@@ -61,7 +61,7 @@ async fn tables(state: &HttpState) -> Result<[&dyn ExportedTable; 7], Refusal> {
     let ingress = state.ingress.service().map_err(|_| Refusal::Starting)?;
     let applications = state.bigbluebutton.get().ok_or(Refusal::Starting)?;
     Ok([
-        state.node()?.revocations().table(),
+        state.rooms()?.revocations().table(),
         state.stored_meetings().await?.table(),
         state.logins().await?.table(),
         ingress.table(),
@@ -77,5 +77,5 @@ fn record(state: &HttpState, who: Administrator, remote: SocketAddr, action: &st
         AuditEvent::new(admin_actor(&who.name), AuditAction::OperatorChange).detail(action).address(remote.ip()),
     );
     let facts = EventFacts { who: Some(who.name), action: Some(action.into()), ..EventFacts::default() };
-    state.services().map(|services| services.rooms.record_event(EventKind::Ordered, facts))
+    state.services().map(|services| services.rooms.journal().record(EventKind::Ordered, facts))
 }

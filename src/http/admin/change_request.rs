@@ -67,7 +67,7 @@ impl<Body, Names> ChangeRequest<Body, Names> {
         self.state.audit(self.audit_event(action, &facts));
         if let Ok(services) = self.state.services() {
             let facts = EventFacts { who: Some(who.clone()), action: Some(action.to_owned()), ..facts };
-            services.rooms.record_event(EventKind::Ordered, facts);
+            services.rooms.journal().record(EventKind::Ordered, facts);
         }
     }
 

@@ -104,7 +104,7 @@ async fn forget_everywhere(state: &HttpState, name: &str) -> Result<Vec<String>,
     responses((status = 200, body = MovedBody), (status = "default", description = COMMON)))]
 pub(super) async fn move_room(change: ChangeRequest<MoveRequest>) -> Answer {
     let room = change.target.clone();
-    let moved = change.state.services()?.rooms.move_room(RoomName::from_ref(&room), change.body.to.as_deref()).await?;
+    let moved = change.state.rooms()?.move_room(RoomName::from_ref(&room), change.body.to.as_deref()).await?;
     let host = moved.host.to_string();
     change.record("move", EventFacts { room: Some(room.as_str().into()), ..node_facts(&host) });
     answer(MovedBody { room, host, epoch: moved.epoch })
@@ -116,7 +116,7 @@ pub(super) async fn move_room(change: ChangeRequest<MoveRequest>) -> Answer {
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
 pub(super) async fn close_room(change: ChangeRequest<Empty>) -> Answer {
     change.state.end_meeting_in(RoomName::from_ref(&change.target)).await?;
-    if !change.state.services()?.rooms.close_room(RoomName::from_ref(&change.target)).await? {
+    if !change.state.rooms()?.delete_room(RoomName::from_ref(&change.target)).await? {
         return Err(Refusal::Unknown("room"));
     }
     change.record("close room", EventFacts { room: Some(change.target.as_str().into()), ..EventFacts::default() });
@@ -151,14 +151,14 @@ pub(super) async fn remove_participant(change: ChangeRequest<Empty, (String, Str
 pub(super) async fn record(change: ChangeRequest<Empty>) -> Answer {
     let request = lk::RoomCompositeEgressRequest { room_name: change.target.clone(), ..Default::default() };
     let request = lk::egress_info::Request::RoomComposite(request);
-    let rooms = &change.state.services()?.rooms;
+    let rooms = change.state.rooms()?;
     let of_room = EgressFilter { room: change.target.as_str().into(), active: true, ..EgressFilter::default() };
 
     // Stopped recordings are listed as active until their file is composed.
     let is_same = |info: &lk::EgressInfo| {
         info.request.as_ref() == Some(&request) && info.status() < lk::EgressStatus::EgressEnding
     };
-    if let Some(same) = rooms.recordings(of_room).await?.into_iter().find(is_same) {
+    if let Some(same) = rooms.recordings(&of_room).await?.into_iter().find(is_same) {
         return answer(RecordingBody::of(same));
     }
 
@@ -196,7 +196,7 @@ async fn control(
     order: RecordingControl,
     action: &str,
 ) -> Result<RecordingBody, Refusal> {
-    let info = change.state.services()?.rooms.control_recording(&change.target, order).await?;
+    let info = change.state.rooms()?.control_recording(&change.target, order).await?;
     change.record(action, EventFacts { room: Some(info.room_name.as_str().into()), ..EventFacts::default() });
     Ok(RecordingBody::of(info))
 }
@@ -206,7 +206,7 @@ async fn control(
     params(("id" = String, Path, description = "Id of the recording")),
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
 pub(super) async fn retry_recording(change: ChangeRequest<Empty>) -> Answer {
-    change.state.services()?.rooms.retry_recording(&change.target).await?;
+    change.state.rooms()?.egress().retry_recording(&change.target).await?;
     change.record("retry recording", EventFacts { why: Some(change.target.clone()), ..EventFacts::default() });
     answer(Done { done: "queued".into() })
 }
@@ -226,9 +226,9 @@ pub(super) async fn transcribe_recording(change: ChangeRequest<Empty>) -> Answer
     params(("id" = String, Path, description = "Id of the recording")),
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
 pub(super) async fn delete_recording(change: ChangeRequest<Empty>) -> Answer {
-    let rooms = &change.state.services()?.rooms;
-    let room = find(&**rooms, &change.target).await?.map(|info| info.room_name);
-    rooms.delete_recording(&change.target).await?;
+    let rooms = change.state.rooms()?;
+    let room = find(rooms, &change.target).await?.map(|info| info.room_name);
+    rooms.egress().delete_recording(&change.target).await?;
     change.record(
         "delete recording",
         EventFacts { room: room.map(RoomName::from), why: Some(change.target.clone()), ..EventFacts::default() },

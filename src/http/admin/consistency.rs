@@ -42,7 +42,7 @@ struct ObjectAtRisk {
 /// The objects that have too few copies.
 #[utoipa::path(get, path = "/storage", tag = "look", responses((status = 200, body = StorageBody), (status = "default", description = COMMON)))]
 pub(super) async fn storage(monitor: Monitor, State(state): State<Arc<HttpState>>) -> Answer {
-    let objects = state.node()?.objects();
+    let objects = state.rooms()?.objects();
     objects.complete().await?;
     let view = Arc::clone(&state.services()?.view.borrow());
     let status = objects.copy_status().await;

@@ -152,7 +152,7 @@ fn audit(state: &HttpState, actor: String, action: AuditAction, remote: SocketAd
 fn note(state: &HttpState, user: Option<&str>, why: String) {
     if let Ok(services) = state.services() {
         let facts = EventFacts { who: user.map(str::to_owned), why: Some(why), ..EventFacts::default() };
-        services.rooms.record_event(EventKind::Login, facts);
+        services.rooms.journal().record(EventKind::Login, facts);
     }
 }
 

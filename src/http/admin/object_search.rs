@@ -61,7 +61,7 @@ impl<'a> Search<'a> {
             let position = after.split_once('.').and_then(|(time, id)| Some((time.parse().ok()?, id.to_owned())));
             before = before.min(position.ok_or_else(|| Refusal::Query("after must be the `next` of a page".into()))?);
         }
-        Ok(Self { query, before, objects: state.node()?.objects(), meetings: state.stored_meetings().await? })
+        Ok(Self { query, before, objects: state.rooms()?.objects(), meetings: state.stored_meetings().await? })
     }
 
     /// The title of the stored meeting to which an object belongs.

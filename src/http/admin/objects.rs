@@ -23,9 +23,9 @@ use std::sync::Arc;
     responses((status = 200, body = RecordingsBody), (status = "default", description = COMMON)))]
 pub(super) async fn recordings(_: Viewer, State(state): State<Arc<HttpState>>, uri: Uri) -> Answer {
     let search = Search::new(&state, &uri).await?;
-    let rooms = &state.services()?.rooms;
-    let recent = rooms.recordings(EgressFilter { skips_archive: true, ..EgressFilter::default() }).await?;
-    let work = rooms.recording_work().await;
+    let rooms = state.rooms()?;
+    let recent = rooms.recordings(&EgressFilter { skips_archive: true, ..EgressFilter::default() }).await?;
+    let work = rooms.egress().recording_work().await;
     let (entries, next) = search.page(Kind::Recording, recent.iter().map(Entry::of_recording).collect(), usize::MAX);
     let body = |it: &Entry| {
         Some(RecordingBody::with(it.egress()?, search.title(it), work.get(&it.id).map_or(&[], Vec::as_slice)))
@@ -65,7 +65,7 @@ async fn page<T>(
 #[utoipa::path(get, path = "/reports/{sid}", tag = "look", params(("sid" = String, Path, description = "Session id of the room, `RM_…`")),
     responses((status = 200, body = ReportBody), (status = "default", description = COMMON)))]
 pub(super) async fn report(_: Viewer, State(state): State<Arc<HttpState>>, Path(sid): Path<String>) -> Answer {
-    answer(state.services()?.rooms.report(&sid).await?.map(ReportBody::of).ok_or(Refusal::Unknown("report"))?)
+    answer(state.rooms()?.objects().report(&sid).await?.map(ReportBody::of).ok_or(Refusal::Unknown("report"))?)
 }
 
 /// Loss, round trip and bit rate of one participant over the time of a past meeting, with transports, resumes and moves.
@@ -77,10 +77,10 @@ pub(super) async fn connections(
     State(state): State<Arc<HttpState>>,
     Path((sid, identity)): Path<(String, String)>,
 ) -> Answer {
-    let whole = state.services()?.rooms.report(&sid).await?.ok_or(Refusal::Unknown("report"))?;
+    let whole = state.rooms()?.objects().report(&sid).await?.ok_or(Refusal::Unknown("report"))?;
     whole.participants.iter().find(|it| it.identity == identity).ok_or(Refusal::Unknown("participant"))?;
     answer(ConnectionsBody::of(
-        &state.node()?.objects().connections(&sid, ParticipantIdentity::from_ref(&identity)).await?,
+        &state.rooms()?.objects().connections(&sid, ParticipantIdentity::from_ref(&identity)).await?,
     ))
 }
 
@@ -101,7 +101,7 @@ pub(super) async fn delete_file(change: ChangeRequest<Empty>) -> Answer {
 }
 
 async fn delete(change: &ChangeRequest<Empty>, kind: Kind, noun: &'static str) -> Result<Done, Refusal> {
-    let objects = change.state.node()?.objects();
+    let objects = change.state.rooms()?.objects();
     objects.imported().await?;
     let entry = objects.entry(&change.target).filter(|entry| entry.kind() == kind).ok_or(Refusal::Unknown(noun))?;
 

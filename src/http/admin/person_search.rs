@@ -50,7 +50,7 @@ pub(super) struct PersonData<'a> {
 
 impl<'a> PersonData<'a> {
     pub(super) async fn find(state: &'a HttpState, name: &'a str) -> Result<Self, Refusal> {
-        let rooms = state.node()?;
+        let rooms = state.rooms()?;
         let applications = &state.eraser()?.stores.bigbluebutton;
         let mut data = Self {
             name: PersonName(name),
@@ -106,7 +106,7 @@ impl<'a> PersonData<'a> {
     pub(super) async fn erase(&self, state: &HttpState) -> Result<(), Refusal> {
         self.erase_from_audit_trail(state, false).await?;
 
-        let objects = state.node()?.objects();
+        let objects = state.rooms()?.objects();
         let of_kind = |kind: Kind| Vec::from_iter(self.objects.iter().filter(|it| it.kind() == kind).cloned());
         objects.delete(of_kind(Kind::File)).await?;
 

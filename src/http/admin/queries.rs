@@ -16,7 +16,7 @@ use serde_json::Value;
 use starling_cluster::View;
 use starling_node::{
     ActorList, GetActor, GetLoadHistory, GetProgress, ListActors, ListBackhauls, ListEvents, Operator, PreviewDrain,
-    RoomCall, Unavailable,
+    RoomAnswer, RoomCall, Unavailable,
 };
 use starling_protocol::RoomName;
 use starling_protocol::subroom::public_name;
@@ -92,7 +92,7 @@ pub(super) async fn room(
         }
 
         // The call waits for a room that is moving or has lost its host.
-        if !rooms.call_room(&room, RoomCall::Room).await?.is_done() {
+        if !rooms.call(&room, RoomCall::Room).await?.is_done() {
             return Err(Refusal::Unknown("room"));
         }
     }
@@ -112,7 +112,9 @@ pub(super) async fn quality(
     uri: Uri,
 ) -> Answer {
     let sids = access::query(&uri).remove("sids");
-    let mut qualities = state.services()?.rooms.room_quality(&room).await?.ok_or(Refusal::Unknown("room"))?;
+    let RoomAnswer::Quality(mut qualities) = state.rooms()?.call(&room, RoomCall::Quality).await? else {
+        return Err(Refusal::Unknown("room"));
+    };
     if let Some(sids) = &sids {
         let sids: BTreeSet<&str> = sids.split(',').collect();
         qualities.retain(|person| sids.contains(person.sid.as_str()));

@@ -83,7 +83,7 @@ impl RebalanceBody {
 #[utoipa::path(get, path = "/rebalance", tag = "look",
     responses((status = 200, body = RebalanceBody), (status = "default", description = COMMON)))]
 pub(super) async fn preview_rebalance(monitor: Monitor, State(state): State<Arc<HttpState>>) -> Answer {
-    let report = state.services()?.rooms.rebalance(true).await?;
+    let report = state.rooms()?.rebalance(true).await?;
     answer(RebalanceBody::of(report, monitor.sees_content()))
 }
 
@@ -92,7 +92,7 @@ pub(super) async fn preview_rebalance(monitor: Monitor, State(state): State<Arc<
 #[utoipa::path(post, path = "/rebalance", tag = "act", request_body = Empty,
     responses((status = 200, body = RebalanceBody), (status = "default", description = COMMON)))]
 pub(super) async fn rebalance(change: ChangeRequest<Empty, ()>) -> Answer {
-    let report = change.state.services()?.rooms.rebalance(false).await?;
+    let report = change.state.rooms()?.rebalance(false).await?;
     change.record("rebalance", EventFacts::default());
     answer(RebalanceBody::of(report, true))
 }

@@ -32,7 +32,7 @@ pub(super) struct RoomData<'a> {
 impl<'a> RoomData<'a> {
     pub(super) async fn find(state: &HttpState, room: &'a RoomName) -> Result<Self, Refusal> {
         let stores = &state.eraser()?.stores;
-        let rooms = state.node()?;
+        let rooms = state.rooms()?;
         let subject = Subject::from_iter([Name::Room(room)]);
         let obstacle = obstacle(rooms, &subject).await?;
 

@@ -69,7 +69,7 @@ impl StreamRequest {
     responses((status = 200, body = StreamBody), (status = "default", description = COMMON)))]
 pub(super) async fn stream(change: ChangeRequest<StreamRequest>) -> Answer {
     let request = change.body.egress_request(RoomName::from_ref(&change.target))?;
-    let info = change.state.services()?.rooms.record_once(request).await?;
+    let info = change.state.rooms()?.record_once(request).await?;
     change.record("stream", EventFacts { room: Some(change.target.as_str().into()), ..EventFacts::default() });
     let watch_path = change.body.hls.then(|| watch_path(&change, &info)).flatten();
     answer(StreamBody { stream: RecordingBody::of(info), watch_path })
@@ -80,7 +80,7 @@ pub(super) async fn stream(change: ChangeRequest<StreamRequest>) -> Answer {
     params(("id" = String, Path, description = "Id of the stream")),
     responses((status = 200, body = LinkBody), (status = "default", description = COMMON)))]
 pub(super) async fn link(change: ChangeRequest<Empty>) -> Answer {
-    let info = find(&*change.state.services()?.rooms, &change.target).await?;
+    let info = find(change.state.rooms()?, &change.target).await?;
     let info = info.filter(is_served).ok_or(Refusal::Unknown("stream"))?;
     answer(LinkBody { watch_path: watch_path(&change, &info).ok_or(Refusal::Starting)? })
 }

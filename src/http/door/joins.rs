@@ -59,7 +59,7 @@ async fn check_group(state: &HttpState, join: &mut Join) -> Result<(), Refusal> 
     // A session that is still there moves once it has resumed.
     if join.parameters.reconnect {
         let find = RoomCall::Participant { identity: join.claims.sub.clone() };
-        if state.services()?.rooms.call_room(room, find).await?.is_done() {
+        if state.rooms()?.call(room, find).await?.is_done() {
             return Ok(());
         }
     }

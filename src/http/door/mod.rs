@@ -105,14 +105,14 @@ async fn identify(state: &HttpState, claims: Claims, action: Action) -> Result<C
     // An application's meeting reports its end itself: in the lobby, and with 404 to a join.
     let room = &caller.claims.video.room;
     let main = main_room_or_self(room);
-    let dates = rooms.meeting_dates(&main);
+    let dates = rooms.revocations().meeting_dates(&main);
     if matches!(action, Action::Join | Action::ReadLobby) && is_meeting_room(&main) && dates.ended_ms > 0 {
         return Ok(caller);
     }
 
     // People in a meeting do not wait until a node that has just started has read its tables.
     if action.needs_standing() && action != Action::UseRoom && action != Action::UseFiles {
-        rooms.complete_revocations().await?;
+        rooms.revocations().complete().await?;
     }
 
     caller.is_revoked =
@@ -153,13 +153,13 @@ async fn check_breakout_room(state: &HttpState, claims: &Claims) -> Result<(), R
 }
 
 fn is_revoked(state: &HttpState, claims: &Claims) -> Result<bool, Refusal> {
-    let rooms = &state.services()?.rooms;
+    let rooms = state.rooms()?;
     let room = &claims.video.room;
-    let in_main_room = main_room(room).is_some_and(|(main, _)| rooms.is_token_revoked(&main, claims));
+    let in_main_room = main_room(room).is_some_and(|(main, _)| rooms.revocations().refuses_in(&main, claims));
     let has_left = state.meetings.is_removed_user(&claims.account)
         || state.is_login_ended(&claims.account, claims.issue_time_ms());
     let is_offboarded = claims.video.meeting_page && has_left;
-    Ok(is_offboarded || in_main_room || rooms.is_token_revoked(room, claims))
+    Ok(is_offboarded || in_main_room || rooms.revocations().refuses_in(room, claims))
 }
 
 /// The claims of the token in the header or, with `uri`, in the query; `None` without a token.

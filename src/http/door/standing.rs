@@ -2,10 +2,10 @@
 
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::room_backend::RoomBackend;
 use starling_actor_types::standing::{Standing, TokenHolder};
 use starling_meeting::breakouts::main_room;
 use starling_meeting::method::InternalMethod;
+use starling_node::Rooms;
 use starling_node::{RoomAnswer, RoomCall, Unavailable};
 use starling_protocol::token::{Claims, VideoGrants};
 use starling_protocol::{ParticipantIdentity, RoomName};
@@ -15,7 +15,7 @@ use starling_protocol::{ParticipantIdentity, RoomName};
 /// # Errors
 /// [`Refusal`] if the room does not answer.
 pub(crate) async fn standing_of(state: &HttpState, claims: &Claims) -> Result<Option<Standing>, Refusal> {
-    let rooms = &*state.services()?.rooms;
+    let rooms = state.rooms()?;
     let room = &claims.video.room;
     let Some((main, _)) = main_room(room) else { return ask(rooms, room, claims).await };
 
@@ -61,17 +61,17 @@ pub(crate) async fn devices_in(
 ) -> Result<Vec<ParticipantIdentity>, Refusal> {
     let video = VideoGrants { room: room.clone(), meeting_page: true, ..VideoGrants::default() };
     let claims = Claims { account: account.into(), video, ..Claims::default() };
-    let standing = ask(&*state.services()?.rooms, room, &claims).await?;
+    let standing = ask(state.rooms()?, room, &claims).await?;
 
     // An application may have chosen the account's name as an identity.
     Ok(standing.into_iter().flat_map(|standing| standing.devices).filter(|identity| identity != account).collect())
 }
 
-async fn ask(rooms: &dyn RoomBackend, room: &RoomName, claims: &Claims) -> Result<Option<Standing>, Refusal> {
+async fn ask(rooms: &Rooms, room: &RoomName, claims: &Claims) -> Result<Option<Standing>, Refusal> {
     let from = starling_meeting::Caller { is_host: true, ..Default::default() };
     let body = serde_json::json!(TokenHolder::of(claims)).to_string().into_bytes().into();
     let call = RoomCall::Meeting { from, method: InternalMethod::Standing.into(), body };
-    let RoomAnswer::Meeting(reply) = rooms.call_room(room, call).await? else { return Ok(None) };
+    let RoomAnswer::Meeting(reply) = rooms.call(room, call).await? else { return Ok(None) };
 
     match serde_json::from_slice(reply.body.as_ref()) {
         Ok(standing) if reply.status == 200 => Ok(Some(standing)),

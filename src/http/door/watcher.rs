@@ -53,7 +53,7 @@ impl Watcher {
 
     async fn judge(state: &HttpState, parts: &Parts, id: String, remote: SocketAddr) -> Result<Self, Refusal> {
         let uri = &parts.uri;
-        let recording = async || Ok::<_, Refusal>(find(&*state.services()?.rooms, &id).await?.unwrap_or_default());
+        let recording = async || Ok::<_, Refusal>(find(state.rooms()?, &id).await?.unwrap_or_default());
         if has_link(state, uri, &id).await? || playback(state, uri, &parts.headers, &id).await?.is_some() {
             let recording = recording().await?;
             return Ok(Self { id, recording, name: "link".into(), remote });

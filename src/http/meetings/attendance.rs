@@ -72,8 +72,8 @@ async fn read_rooms(state: &HttpState, meeting: &StoredMeeting) -> Result<Vec<Ro
         ended.remove(&report.sid);
     }
 
-    let rooms = &state.services()?.rooms;
-    let reports = stream::iter(ended).map(|sid| async move { rooms.report(&sid).await });
+    let rooms = state.rooms()?;
+    let reports = stream::iter(ended).map(|sid| async move { rooms.objects().report(&sid).await });
     let reports: Vec<Option<Report>> = reports.buffered(PARALLEL_READS).try_collect().await?;
     found.extend(reports.into_iter().map(|report| RoomAttendance { report, present: BTreeSet::new() }));
     found.retain(|room| room.report.as_ref().is_some_and(|it| meeting.took_place_in(&it.sid, it.started_ms)));

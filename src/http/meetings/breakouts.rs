@@ -27,10 +27,10 @@ pub(super) async fn forward(
     method: Method,
     body: Blob,
 ) -> Result<Reply, Refusal> {
-    let rooms = &state.services()?.rooms;
+    let rooms = state.rooms()?;
     // The main room knows whether the participant is a host there.
     let from = Caller { identity: identity.clone(), ..Caller::default() };
-    if let RoomAnswer::Meeting(reply) = rooms.call_room(main, RoomCall::Meeting { from, method, body }).await? {
+    if let RoomAnswer::Meeting(reply) = rooms.call(main, RoomCall::Meeting { from, method, body }).await? {
         return Ok(reply);
     }
 

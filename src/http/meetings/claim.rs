@@ -60,7 +60,7 @@ pub(super) async fn has_foreign_room(state: &HttpState, meeting: &StoredMeeting)
 
 /// The running room with this name, unless nobody but this account has been in it.
 async fn room_of_others(state: &HttpState, name: &RoomName, account: &str) -> Result<Option<SeenRoom>, Refusal> {
-    let answer = state.services()?.rooms.call_room(name, RoomCall::Room).await?;
+    let answer = state.rooms()?.call(name, RoomCall::Room).await?;
     let Some(room) = answer.message::<lk::Room>() else { return Ok(None) };
 
     let reply = ask_room(state, name, AttendanceMethod::Recorded.into(), &json!({})).await?;

@@ -50,7 +50,7 @@ impl HttpState {
         let times = [
             self.meetings.stored.get().and_then(|stored| stored.time_unconfirmed()),
             self.ended_logins.get().and_then(|logins| logins.time_unconfirmed()),
-            self.node().ok().and_then(|rooms| rooms.revocations().time_unconfirmed()),
+            self.rooms().ok().and_then(|rooms| rooms.revocations().time_unconfirmed()),
         ];
         times.into_iter().flatten().any(|time| time < MEMBERS_WAIT)
     }

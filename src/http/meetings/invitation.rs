@@ -32,8 +32,8 @@ pub(super) fn guest_path(state: &HttpState, meeting: &StoredMeeting) -> Result<S
         return Ok(room_path(room));
     }
 
-    let rooms = &state.services()?.rooms;
-    let first_s = meeting.first_link_s().max(rooms.links_withdrawn_until(room) + 1);
+    let rooms = state.rooms()?;
+    let first_s = meeting.first_link_s().max(rooms.revocations().links_until(room) + 1);
     let (since_s, validity_s) = match meeting.schedule().and_then(|schedule| schedule.next_start(now_s)) {
         Some(_) => (first_s, VALIDITY_OF_SERIES),
         None => (first_s + (now_s - first_s).max(0) / SAME_LINK_S * SAME_LINK_S, VALIDITY_MAX_S),
@@ -48,7 +48,7 @@ pub(super) fn guest_path(state: &HttpState, meeting: &StoredMeeting) -> Result<S
     };
 
     // Fewer links than these can be withdrawn one by one.
-    let valid = (0..=u8::MAX).map(link).find(|link| !rooms.is_link_withdrawn(room, &link.id(), link.created_at));
+    let valid = (0..=u8::MAX).map(link).find(|link| !rooms.revocations().withdraws(room, &link.id(), link.created_at));
     link_path(state, room, &valid.ok_or(Refusal::Unknown("link that is not withdrawn"))?, None)
 }
 

@@ -6,7 +6,7 @@ use super::link_check::{check_link, check_series};
 use super::login::{MeetingUser, user};
 use super::refusal::MeetingRefusal;
 use super::retention::Kept;
-use super::settings::{ask_room, checked_title, room_config};
+use super::settings::{ask_room, checked_title, is_success, room_config};
 use super::webinar;
 use crate::config::MeetingAccess;
 use crate::http::door::standing::running_meeting;
@@ -30,7 +30,7 @@ use starling_integrations::jitsi::{self, Visitor};
 use starling_meeting::Caller;
 use starling_meeting::breakouts::main_room;
 use starling_meeting::method::AttendanceMethod;
-use starling_node::RoomCall;
+use starling_node::{RoomCall, Unavailable};
 use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_protocol::{livekit as lk, token};
 use starling_stored_meetings::{Change, StoredMeeting};
@@ -139,7 +139,7 @@ pub(super) async fn join(
     claims.link_author = entitlement.link_author.map(u64::from);
 
     // The clock of the node that ended earlier tokens may be ahead.
-    let ended_ms = state.services()?.rooms.meeting_dates(&request.room).latest_ms();
+    let ended_ms = state.rooms()?.revocations().meeting_dates(&request.room).latest_ms();
     claims.issued_ms = state.date_meeting_token(&claims.account).await.max(ended_ms + 1);
     claims.room_config = room_config(&settings);
     if let Some(visitor) = entitlement.visitor {
@@ -325,7 +325,7 @@ pub(super) async fn joins_as_viewer(
 
 /// The first participant of a meeting is its host. A meeting whose participants are in breakout rooms has begun before.
 async fn has_begun(state: &HttpState, room: &RoomName) -> Result<bool, Refusal> {
-    let rooms = state.services()?.rooms.list_rooms(vec![room.to_owned()]).await?;
+    let rooms = state.rooms()?.list_rooms(vec![room.to_owned()]).await?;
     Ok(rooms.iter().any(|room| room.num_participants > 0) && !has_only_callers(state, room).await?
         || (!rooms.is_empty() && breakouts::are_open(state, room).await?))
 }
@@ -336,12 +336,8 @@ async fn has_only_callers(state: &HttpState, room: &RoomName) -> Result<bool, Re
         return Ok(false);
     }
 
-    let list = state
-        .services()?
-        .rooms
-        .call_room(room, RoomCall::Participants)
-        .await?
-        .message::<lk::ListParticipantsResponse>();
+    let list =
+        state.services()?.rooms.call(room, RoomCall::Participants).await?.message::<lk::ListParticipantsResponse>();
     Ok(list.is_some_and(|list| list.participants.iter().all(|it| it.kind() != lk::participant_info::Kind::Standard)))
 }
 
@@ -351,7 +347,7 @@ async fn is_present(
     identity: Option<ParticipantIdentity>,
 ) -> Result<bool, Refusal> {
     let Some(identity) = identity else { return Ok(false) };
-    Ok(state.services()?.rooms.call_room(room, RoomCall::Participant { identity }).await?.is_done())
+    Ok(state.rooms()?.call(room, RoomCall::Participant { identity }).await?.is_done())
 }
 
 /// An application loads its frame anew, so its user has left before joining again.
@@ -363,6 +359,10 @@ async fn has_attended(
     let Some(reply) = ask_room(state, room, AttendanceMethod::Recorded.into(), &json!({})).await? else {
         return Ok(false);
     };
+    if !is_success(&reply) {
+        return Err(Unavailable::new(format!("the room refuses its attendance with status {}", reply.status)).into());
+    }
+
     let attendance: serde_json::Value = serde_json::from_slice(reply.body.as_ref()).unwrap_or_default();
     let mut people = attendance["report"]["participants"].as_array().into_iter().flatten();
     Ok(identity.is_some_and(|identity| people.any(|person| person["identity"] == *identity)))

@@ -27,7 +27,7 @@ pub(super) fn check_link(
     })?;
 
     let has_lost_author = link.issuer.author().is_some_and(|author| !entitled_authors(state, room).contains(&author));
-    if has_lost_author || state.services()?.rooms.is_link_withdrawn(room, &link.id(), link.created_at) {
+    if has_lost_author || state.rooms()?.revocations().withdraws(room, &link.id(), link.created_at) {
         return Err(MeetingRefusal::LinkWithdrawn);
     }
     Ok(link)

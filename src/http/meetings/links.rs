@@ -114,11 +114,11 @@ pub(super) async fn create(
     let issuer = Issuer::of(role, author, inviter.realm(), has_owner);
 
     // A link that is created right after all links of the room were withdrawn is valid.
-    let created_at = clock::now_s().max(state.services()?.rooms.links_withdrawn_until(&room) + 1);
+    let created_at = clock::now_s().max(state.rooms()?.revocations().links_until(&room) + 1);
     let number = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed) % 32;
     let link = MeetingLink { created_at, validity_s, role, number, issuer };
     let path = link_path(&state, &room, &link, request_key(&state, &headers).as_deref())?;
-    state.services()?.rooms.note_link(&room, created_at).await;
+    state.rooms()?.revocations().revoke(vec![Revocation::noting_link(&room, created_at)]).await;
 
     let detail = format!("{} link for {validity_s} s", role.name());
     state.audit(inviter.event(AuditAction::LinkCreated).room(&room).detail(detail));
@@ -182,11 +182,12 @@ pub(super) async fn withdraw(
 async fn withdraw_one(state: &HttpState, room: &RoomName, link: &str) -> Result<(), MeetingRefusal> {
     // The meeting has the possible authors of the link.
     state.stored_meetings().await?;
-    let rooms = &state.services()?.rooms;
+    let rooms = state.rooms()?;
     match check_link(state, room, link, clock::now_s()) {
         Ok(link) => {
             rooms
-                .withdraw_links(Revocation::of_link(room, &link.id(), link.expires_at()))
+                .revocations()
+                .withdraw(Revocation::of_link(room, &link.id(), link.expires_at()))
                 .await
                 .map_err(Refusal::from)?;
         }

@@ -206,7 +206,7 @@ pub(super) async fn exists(
 ) -> Result<Response, MeetingRefusal> {
     let room = query(&uri).remove("room").ok_or(Refusal::NoRoom)?;
     let exists = state.stored_meetings().await?.get(RoomName::from_ref(&room)).is_some()
-        || !state.services()?.rooms.list_rooms(vec![room.into()]).await.map_err(Refusal::from)?.is_empty();
+        || !state.rooms()?.list_rooms(vec![room.into()]).await.map_err(Refusal::from)?.is_empty();
     Ok(json(StatusCode::OK, &json!(Existence { exists })))
 }
 

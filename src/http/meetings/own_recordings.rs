@@ -27,7 +27,7 @@ pub(super) async fn list(
     LoggedIn(user): LoggedIn,
 ) -> Result<Response, MeetingRefusal> {
     let meetings = state.stored_meetings().await?.of_user(&user);
-    let all = state.services()?.rooms.recordings(EgressFilter::default()).await.map_err(Refusal::from)?;
+    let all = state.rooms()?.recordings(&EgressFilter::default()).await.map_err(Refusal::from)?;
     let mut own: Vec<_> = all
         .iter()
         .filter(|info| has_file(info))
@@ -61,7 +61,7 @@ pub(super) async fn own_recording(
     action: OwnerAction,
 ) -> Result<EgressInfo, MeetingRefusal> {
     let meetings = state.stored_meetings().await?.of_user(user);
-    let info = watch::find(&*state.services()?.rooms, id).await?.ok_or(Refusal::Unknown("recording"))?;
+    let info = watch::find(state.rooms()?, id).await?.ok_or(Refusal::Unknown("recording"))?;
     permit(user, meeting_of(&info, &meetings).ok_or(Refusal::Unknown("recording"))?, action)?;
     Ok(info)
 }

@@ -47,7 +47,7 @@ impl Visit {
 
     /// Removes the person as a host does, which also ends its admission and its tokens for the room.
     pub(crate) async fn end(&self, state: &HttpState) -> Result<(), Refusal> {
-        let rooms = &state.services()?.rooms;
+        let rooms = state.rooms()?;
         for identity in &self.connected {
             rooms.remove_participant(&self.room, identity).await?;
         }
@@ -61,7 +61,7 @@ impl Visit {
                 method: InternalMethod::Removed.into(),
                 body: token.to_string().into_bytes().into(),
             };
-            rooms.call_room(&self.room, call).await?;
+            rooms.call(&self.room, call).await?;
         }
 
         Ok(())
@@ -97,7 +97,7 @@ pub(crate) async fn demote_link_hosts(state: &HttpState, is_wanted: impl Fn(&str
 }
 
 async fn running_rooms(state: &HttpState, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<RoomName>, Refusal> {
-    let rooms = state.services()?.rooms.list_rooms(Vec::new()).await?;
+    let rooms = state.rooms()?.list_rooms(Vec::new()).await?;
     Ok(rooms.into_iter().map(|room| room.name).filter(|name| is_wanted(name)).map(RoomName::from).collect())
 }
 

@@ -12,16 +12,19 @@ use starling_revocation::Revocation;
 use starling_stored_meetings::StoredMeeting;
 
 pub(super) async fn withdraw_all(state: &HttpState, room: &RoomName) -> Result<(), Refusal> {
-    let rooms = &state.services()?.rooms;
+    let rooms = state.rooms()?;
     // Links that were created in the second of the previous withdrawal are dated one second later.
-    let until = clock::now_s().max(rooms.links_withdrawn_until(room) + 1);
+    let until = clock::now_s().max(rooms.revocations().links_until(room) + 1);
 
     // The link of a stored meeting has the date of its creation, by the clock of another node.
     let stored = state.stored_meetings().await?;
     let until = until.max(stored.get(room).map_or(0, |meeting| meeting.created_ms() / 1_000));
-    rooms.withdraw_links(Revocation::of_all_links(room, until, until + TOKEN_LEEWAY_SECONDS + VALIDITY_MAX_S)).await?;
+    rooms
+        .revocations()
+        .withdraw(Revocation::of_all_links(room, until, until + TOKEN_LEEWAY_SECONDS + VALIDITY_MAX_S))
+        .await?;
     end_unused_host_tokens(state, room).await?;
-    stored.record_withdrawal(room, rooms.links_withdrawn_until(room)).await;
+    stored.record_withdrawal(room, rooms.revocations().links_until(room)).await;
     tokio::try_join!(rooms.store_withdrawn_links(), stored.store())?;
 
     Ok(())
@@ -32,16 +35,17 @@ pub(super) async fn is_private_and_running(state: &HttpState, meeting: &StoredMe
     if !state.meetings.config.private || meeting.owner().is_none() {
         return Ok(false);
     }
-    let running = state.services()?.rooms.list_rooms(vec![meeting.room.clone()]).await?;
+    let running = state.rooms()?.list_rooms(vec![meeting.room.clone()]).await?;
     Ok(!running.is_empty() && !has_foreign_room(state, meeting).await?)
 }
 
 /// Ends the hosts' tokens for a room that have not been used to enter it. Their holders could create new links with them.
 pub(super) async fn end_unused_host_tokens(state: &HttpState, room: &RoomName) -> Result<(), Refusal> {
-    let rooms = &state.services()?.rooms;
+    let rooms = state.rooms()?;
     // Newer tokens are dated after the previous end, whatever the clocks say.
-    let until_ms = starling_runtime::clock::calendar().unix_ms.max(rooms.meeting_dates(room).latest_ms() + 1);
-    rooms.revoke_tokens(Revocation::of_unused_hosts(room, until_ms)).await;
+    let until_ms =
+        starling_runtime::clock::calendar().unix_ms.max(rooms.revocations().meeting_dates(room).latest_ms() + 1);
+    rooms.revocations().revoke(vec![Revocation::of_unused_hosts(room, until_ms)]).await;
     Ok(())
 }
 
@@ -59,7 +63,7 @@ pub(crate) async fn delete_stored(
         }
 
         // Without the meeting, its owner could no longer stop the sharing.
-        if meeting.owner().is_some() && state.services()?.rooms.node().is_some() {
+        if meeting.owner().is_some() {
             let sessions = Archive::open(state).await?.sessions(meeting);
             recording_access::unshare(state, sessions.iter().flat_map(Session::recording_ids).collect()).await?;
         }

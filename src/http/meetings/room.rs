@@ -104,7 +104,7 @@ async fn forward(
     {
         let from = Caller { identity: identity.to_owned(), ..Caller::default() };
         let call = RoomCall::Meeting { from, method: method.clone(), body: body.clone().into() };
-        if let RoomAnswer::Meeting(reply) = state.services()?.rooms.call_room(&main, call).await? {
+        if let RoomAnswer::Meeting(reply) = state.rooms()?.call(&main, call).await? {
             return Ok(reply);
         }
     }
@@ -119,7 +119,7 @@ async fn forward(
     }
 
     let call = RoomCall::Meeting { from, method: method.clone(), body: body.into() };
-    match state.services()?.rooms.call_room(room, call).await? {
+    match state.rooms()?.call(room, call).await? {
         RoomAnswer::Meeting(reply) => Ok(reply),
         _ if caller.standing.is_some() && caller.grants().room_admin => Err(Denial::NotInMeeting.into()),
         _ => Err(Refusal::Unknown("participant in the room")),

@@ -89,8 +89,7 @@ pub(crate) fn record_join(state: &Arc<HttpState>, claims: &Claims) {
 
             if let Some(meeting) = stored.get(&main)
                 && let Some(mut usage) = room_use(&meeting, &claims, breakout)
-                && let Some(room) =
-                    state.services()?.rooms.call_room(&name, RoomCall::Room).await?.message::<lk::Room>()
+                && let Some(room) = state.rooms()?.call(&name, RoomCall::Room).await?.message::<lk::Room>()
             {
                 let is_claimed_now =
                     usage == RoomUse::Own && !meeting.is_reserved() && !meeting.rooms.contains_key(&room.sid);
@@ -113,7 +112,7 @@ pub(crate) fn record_join(state: &Arc<HttpState>, claims: &Claims) {
 
 /// Whether a room has an ingress or a caller that an application has sent there. These do not pass the door.
 async fn has_source_of_application(state: &HttpState, room: &RoomName) -> Result<bool, Refusal> {
-    let answer = state.services()?.rooms.call_room(room, RoomCall::Participants).await?;
+    let answer = state.rooms()?.call(room, RoomCall::Participants).await?;
     let list = answer.message::<lk::ListParticipantsResponse>().unwrap_or_default();
     Ok(list.participants.iter().any(|participant| match participant.kind() {
         Kind::Ingress => participant.identity != PAGE_INGRESS_IDENTITY,

@@ -126,7 +126,7 @@ pub(super) async fn change(
 
     // The participants have seen that their chat is not kept.
     if change.keeps_content == Some(true)
-        && !state.services()?.rooms.list_rooms(vec![room.to_owned()]).await.map_err(Refusal::from)?.is_empty()
+        && !state.rooms()?.list_rooms(vec![room.to_owned()]).await.map_err(Refusal::from)?.is_empty()
     {
         return Err(MeetingRefusal::Running);
     }
@@ -181,7 +181,7 @@ pub(super) async fn ask_room(
 ) -> Result<Option<Reply>, Refusal> {
     let from = Caller { is_host: true, ..Caller::default() };
     let call = RoomCall::Meeting { from, method, body: body.to_string().into_bytes().into() };
-    match state.services()?.rooms.call_room(room, call).await? {
+    match state.rooms()?.call(room, call).await? {
         RoomAnswer::Meeting(reply) => Ok(Some(reply)),
         _ => Ok(None),
     }

@@ -44,7 +44,7 @@ pub(super) async fn stream(
     uri: Uri,
 ) -> Result<Response, Refusal> {
     let meeting = webinar(&state, &room, &uri).await?;
-    let stream = state.meetings.streams.of_room(state.node()?, &room).await?;
+    let stream = state.meetings.streams.of_room(state.rooms()?, &room).await?;
     let own = stream.filter(|info| meeting.took_place_in(&info.room_id, started_ns(info) / 1_000_000));
     let id = own.map(|info| info.egress_id);
     let playlist = |id| Ok::<_, Refusal>(format!("/hls/{id}/{}/index.m3u8", short_link(&state, &for_viewers(id))?));

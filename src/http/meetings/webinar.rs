@@ -15,7 +15,7 @@ const PREVIEW_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) async fn will_be_viewer(state: &HttpState, room: &RoomName, from: Caller) -> Option<bool> {
     let services = state.services().ok()?;
     let call = RoomCall::Meeting { from, method: WebinarMethod::Preview.into(), body: b"{}".to_vec().into() };
-    let answer = tokio::time::timeout(PREVIEW_TIMEOUT, services.rooms.call_room(room, call)).await;
+    let answer = tokio::time::timeout(PREVIEW_TIMEOUT, services.rooms.call(room, call)).await;
     let Ok(Ok(RoomAnswer::Meeting(reply))) = answer else { return None };
     serde_json::from_slice::<Value>(&reply.body.bytes()).ok()?["viewer"].as_bool()
 }

@@ -38,7 +38,7 @@ async fn continue_session(state: &HttpState, stream: TcpStream, session: Detache
     let Some(admitted) = admitted else { return prompt_to_resume(socket, &client).await };
     let unhandled_requests =
         unhandled_requests.iter().filter_map(|bytes| <SignalRequest as prost::Message>::decode(bytes.as_slice()).ok());
-    SignalSession::new(state, &*services.rooms, socket, client, admitted)
+    SignalSession::new(state, &services.rooms, socket, client, admitted)
         .continue_session(unhandled_requests.collect())
         .await;
 }

@@ -17,7 +17,6 @@ use super::meetings::running;
 use super::refusal::Refusal;
 use super::response::text;
 use super::state::HttpState;
-use crate::room_backend::AcceptedSession;
 use axum::Extension;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
@@ -30,6 +29,7 @@ use socket::Upgrade;
 use starling_node::ParticipantKey;
 use starling_protocol::frame::Encoding;
 use starling_room_logic::Join;
+use starling_rooms::Session;
 use starling_runtime::span;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -57,7 +57,7 @@ pub(super) async fn open(
         Err(refusal) => Err(refusal),
     };
 
-    let rooms = state.services().ok().map(|services| Arc::clone(&services.rooms));
+    let rooms = state.services().ok().map(|services| services.rooms.clone());
     let registration = admitted.is_ok().then(|| state.register_websocket(&participant)).flatten();
     let (admitted, registration) = match (admitted, registration) {
         (Ok(admitted), Some(registration)) => (admitted, registration),
@@ -78,7 +78,7 @@ pub(super) async fn open(
         let served = async move {
             let client = Client { participant, resume_by, encoding: Encoding::default() };
             if let Some(rooms) = rooms {
-                SignalSession::new(&state, &*rooms, socket, client, admitted).start().await;
+                SignalSession::new(&state, &rooms, socket, client, admitted).start().await;
             }
             drop(registration);
         };
@@ -86,7 +86,7 @@ pub(super) async fn open(
     })
 }
 
-async fn start_session(state: &Arc<HttpState>, mut join: Join) -> Result<AcceptedSession, Refusal> {
+async fn start_session(state: &Arc<HttpState>, mut join: Join) -> Result<Session, Refusal> {
     let rooms = &state.services_after_start().await?.rooms;
     door::joins::admit(state, &mut join).await?;
     let claims = join.claims.clone();

@@ -9,13 +9,14 @@ use super::socket::Socket;
 use super::unacked_requests::UnackedRequests;
 use super::websocket_handoff::DetachedSession;
 use crate::http::state::HttpState;
-use crate::room_backend::{AcceptedSession, RoomBackend};
 use futures_util::{FutureExt, SinkExt, StreamExt};
+use starling_node::Rooms;
 use starling_protocol::frame::{Encoding, FrameError, decode_binary, decode_text};
 use starling_protocol::livekit::SignalRequest;
 use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::response::EncodedResponse;
 use starling_room_logic::signal;
+use starling_rooms::Session;
 use starling_rooms::{SessionError, SessionOutput, Successor};
 use starling_runtime::clock::{calendar, due};
 use std::time::{Duration, Instant};
@@ -88,10 +89,10 @@ impl End {
 #[derive(Debug)]
 pub(super) struct SignalSession<'a> {
     state: &'a HttpState,
-    rooms: &'a dyn RoomBackend,
+    rooms: &'a Rooms,
     socket: Socket,
     client: Client,
-    admitted: AcceptedSession,
+    admitted: Session,
     unacked: UnackedRequests,
     /// Whether the client was prompted to resume, and closes the WebSocket itself.
     resumes: bool,
@@ -102,10 +103,10 @@ pub(super) struct SignalSession<'a> {
 impl<'a> SignalSession<'a> {
     pub(super) fn new(
         state: &'a HttpState,
-        rooms: &'a dyn RoomBackend,
+        rooms: &'a Rooms,
         socket: Socket,
         client: Client,
-        admitted: AcceptedSession,
+        admitted: Session,
     ) -> Self {
         Self {
             state,
@@ -440,7 +441,7 @@ fn count_messages(direction: &'static str, count: usize, is_sent: bool) {
 }
 
 /// The output that was `taken` from the session already, or else its next one.
-async fn next_output(taken: &mut Option<SessionOutput>, session: &mut AcceptedSession) -> Option<SessionOutput> {
+async fn next_output(taken: &mut Option<SessionOutput>, session: &mut Session) -> Option<SessionOutput> {
     if taken.is_some() { taken.take() } else { session.responses.recv().await }
 }
 

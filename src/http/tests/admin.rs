@@ -5,29 +5,37 @@ use crate::config::{AdminRole, User};
 
 #[tokio::test]
 async fn cluster_and_rooms_have_the_documented_fields() {
-    let server = server(|_| {}).await;
+    let (server, _host) = pair().await;
+    let (_ada, join) = server.join(&Claims { name: "Ada".into(), ..participant("ada", "r") }, "").await;
     let viewer = bearer("viewer");
     let ask = async |path: &str| {
         let (status, body) = server.get(&format!("/admin/api/v1/{path}"), &viewer).await;
+        assert_eq!(status, 200, "{body}");
         (status, serde_json::from_str::<serde_json::Value>(&body).expect("JSON"))
     };
 
-    let cluster = json!({"node_id": "one", "members": [{
-        "node_id": "one", "boot_id": 1_700_000_000_000_u64, "state": "serving", "address": "127.0.0.1:0",
-        "roles": ["room", "record"], "region": "eu", "zone": null, "version": "0.1.0",
-        "capacity": {"cpu_millicores": 2000, "egress_mbps": 1000},
-        "load": {"cpu_millicores": 0, "egress_mbps": 0, "egress_kbps": 0, "rooms": 4, "participants": 0, "control_lag_ms": 0, "media_lag_ms": 0,
-            "shedding_level": 0, "shedding": null,
-            "recordings": {"capturing": 0, "waiting": 0, "composing": 0, "slots": 0, "work_minutes": 0}},
-        "rooms": 4, "http": "http://127.0.0.1:7880", "ready": true, "cordoned": false, "fault": null, "problems": [],
-    }]});
-    assert_eq!(ask("cluster").await, (200, cluster));
+    let (_, cluster) = ask("cluster").await;
+    let member = &cluster["members"][0];
+    assert_eq!(keys(&cluster), "members node_id");
+    assert_eq!(
+        keys(member),
+        "address boot_id capacity cordoned fault http load node_id problems ready region roles rooms state version zone"
+    );
+    assert_eq!(keys(&member["capacity"]), "cpu_millicores egress_mbps");
+    assert_eq!(
+        keys(&member["load"]),
+        "control_lag_ms cpu_millicores egress_kbps egress_mbps media_lag_ms participants recordings rooms shedding shedding_level"
+    );
+    assert_eq!(keys(&member["load"]["recordings"]), "capturing composing slots waiting work_minutes");
+    assert_eq!([&cluster["node_id"], &member["node_id"], &member["state"]], ["one", "one", "serving"]);
+    assert_eq!(member["http"], format!("http://{}", server.address));
 
-    let rooms = json!({"missing": ["three"], "rooms": [{
-        "name": "r", "sid": "RM_1", "host": "one", "epoch": 3, "standby": null, "exceeds_standby": false,
-        "participants": [{"identity": "ada", "sid": "PA_1", "name": "Ada", "state": "ACTIVE", "entry": "two", "connected": true,
-            "tracks": 0, "subscriptions": 0, "joined_at_ms": 7}],
-        "recordings": ["EG_1"],
+    let ada = join.participant.expect("a participant");
+    let rooms = json!({"missing": [], "rooms": [{
+        "name": "r", "sid": join.room.expect("a room").sid, "host": "two", "epoch": 1, "standby": null, "exceeds_standby": false,
+        "participants": [{"identity": "ada", "sid": ada.sid, "name": "Ada", "state": "JOINING", "entry": "one", "connected": true,
+            "tracks": 0, "subscriptions": 0, "joined_at_ms": ada.joined_at_ms}],
+        "recordings": [],
     }]});
     assert_eq!(ask("rooms").await, (200, rooms.clone()));
     assert_eq!(ask("rooms/r").await, (200, rooms["rooms"][0].clone()));
@@ -67,8 +75,7 @@ async fn admin_routes_refuse_missing_and_insufficient_tokens() {
         assert_eq!(status == 403, needs_operator, "{method} {path} answered a viewer {status}");
     }
 
-    let changes = |call: &String| ["Drain", "Cordon", "SetRoles"].iter().any(|name| call.starts_with(name));
-    assert!(!strict.rooms.calls.lock().expect("calls").iter().any(changes));
+    assert!(strict.changes().is_empty() && !strict.state.drains());
     assert_eq!(strict.get("/admin/api/v1/nothing", "").await.0, 404);
 }
 
@@ -165,7 +172,7 @@ async fn admin_page_has_security_headers_and_the_api_allows_cors() {
 #[tokio::test]
 async fn live_stream_starts_with_a_snapshot_and_a_ticket() {
     let server = server(|_| {}).await;
-    tokio::spawn(crate::http::admin::live::poll_cluster(Arc::clone(&server.state)));
+    let _alice = server.joined().await;
     let claims = Claims { admin: "viewer".into(), exp: crate::http::clock::now_s() + 60, ..Claims::default() };
     let ticket = sign(&claims, "devkey", &Secret::new("secret")).expect("ticket");
 
@@ -186,7 +193,7 @@ async fn live_stream_starts_with_a_snapshot_and_a_ticket() {
         if message["type"] == "snapshot" {
             assert_eq!(message["rooms"]["r@one"]["participants"], 1);
             assert_eq!(message["nodes"]["one"]["state"], "serving");
-            assert_eq!(message["missing"], json!(["three"]));
+            assert_eq!(message["missing"], json!([]));
         }
         kinds.push(message["type"].as_str().unwrap_or_default().to_owned());
     }
@@ -224,10 +231,7 @@ async fn documented(server: &Server) -> Vec<(String, String)> {
 
 #[tokio::test]
 async fn routes_return_503_before_the_node_has_joined_its_cluster() {
-    let config = Config { keys: KeyRing::single("devkey", "secret"), development: true, ..Config::default() };
-    let (media, _) = MediaPlane::without_workers(1);
-    let (state, _) = HttpState::new(&config, media, None);
-    let server = serve(state, Arc::new(FakeRooms::default())).await;
+    let (server, complete_start) = starting(|config| config.development = true).await;
     for path in ["/ready", "/admin/api/v1/cluster", "/admin/api/v1/rooms", "/debug/rooms"] {
         let (status, head, body) = server.ask("GET", path, "Host: localhost\r\n", "").await;
         assert_eq!((status, body.as_str()), (503, "node is starting"), "{path}");
@@ -236,7 +240,7 @@ async fn routes_return_503_before_the_node_has_joined_its_cluster() {
 
     assert_eq!(server.get("/live", "").await.0, 200);
     assert_eq!(server.get("/", "").await.0, 406);
-    start_serving(&server.state, &server.rooms, Arc::new(alone()));
+    complete_start();
     assert_eq!(server.get("/ready", "").await.0, 200);
     server.joined().await;
 }

@@ -1,7 +1,6 @@
 //! Titles of meetings in the admin API.
 
 use super::*;
-use crate::http::admin::live::poll_cluster;
 use crate::http::admin::titles::title_of;
 use serde_json::Value;
 use starling_protocol::RoomName;
@@ -33,7 +32,7 @@ async fn snapshot_for(server: &Server, role: &str) -> Value {
 #[tokio::test]
 async fn live_stream_has_titles_for_viewers_and_none_for_monitors() {
     let server = server_with_meeting().await;
-    tokio::spawn(poll_cluster(Arc::clone(&server.state)));
+    server.open_room("r").await;
 
     let viewed = snapshot_for(&server, "viewer").await;
     assert_eq!(viewed["rooms"]["r@one"]["name"], "r");

@@ -39,8 +39,9 @@ async fn development_and_test_routes_exist_only_if_enabled() {
     }
 
     assert_eq!(open.get("/debug/rooms", "").await.0, 200);
+    open.open_room("r").await;
     for (body, status, answer) in [
-        (r#"{"room":"r","worker":0}"#, 200, r#"{"lost":0,"moved":1}"#),
+        (r#"{"room":"r","worker":1}"#, 200, r#"{"lost":0,"moved":0}"#),
         (r#"{"room":"r","worker":9}"#, 404, "media worker 9 does not exist"),
         (r#"{"room":"x","worker":0}"#, 404, "requested room does not exist"),
     ] {

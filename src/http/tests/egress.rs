@@ -8,6 +8,21 @@ fn recorder(room_record: bool) -> String {
     format!("Authorization: Bearer {}\r\n", sign(&claims, "devkey", &Secret::new("secret")).expect("token"))
 }
 
+/// A node with `ada` in the room `r`, and the finished recording `EG_old`.
+async fn with_meeting() -> (Server, Client) {
+    let server = server(|_| {}).await;
+    let (ada, _) = server.join(&participant("ada", "r"), "").await;
+    server.store_recording().await;
+    (server, ada)
+}
+
+/// Starts a recording of the room `r`, and returns its id.
+async fn start(server: &Server) -> String {
+    let (status, info) = call(server, "StartRoomCompositeEgress", &recorder(true), r#"{"room_name": "r"}"#).await;
+    assert_eq!(status, 200, "{info}");
+    info["egress_id"].as_str().expect("an id").to_owned()
+}
+
 async fn call(server: &Server, method: &str, headers: &str, body: &str) -> (u16, serde_json::Value) {
     let service = if method.contains('.') { "" } else { "livekit.Egress/" };
     let path = format!("/twirp/{service}{method}");
@@ -17,24 +32,24 @@ async fn call(server: &Server, method: &str, headers: &str, body: &str) -> (u16,
 
 #[tokio::test]
 async fn egress_calls_need_the_record_grant_and_return_twirp_errors() {
-    let server = server(|_| {}).await;
+    let (server, _ada) = with_meeting().await;
     let start = "{\"roomName\": \"r\", \"layout\": \"grid\"}";
     assert_eq!(call(&server, "StartRoomCompositeEgress", "", start).await.0, 401);
     assert_eq!(call(&server, "StartRoomCompositeEgress", &recorder(false), start).await.0, 401);
 
     let may = recorder(true);
     let (status, info) = call(&server, "StartRoomCompositeEgress", &may, start).await;
-    assert_eq!((status, &info["egress_id"]), (200, &json!("EG_new")));
+    assert_eq!(status, 200, "{info}");
+    let running = json!({ "egress_id": info["egress_id"], "layout": "speaker" }).to_string();
     assert_eq!(info["room_composite"]["room_name"], "r");
 
     let (status, listed) = call(&server, "ListEgress", &may, "{\"room_name\": \"r\"}").await;
     assert_eq!((status, &listed["items"][0]["room_name"]), (200, &json!("r")));
-    let orders =
-        [("starling.Egress/PauseEgress", "paused"), ("starling.Egress/ResumeEgress", ""), ("UpdateLayout", "speaker")];
-    for (method, details) in orders {
-        let (status, info) = call(&server, method, &may, "{\"egress_id\": \"EG_new\", \"layout\": \"speaker\"}").await;
+    for (method, details) in [("starling.Egress/PauseEgress", "paused"), ("starling.Egress/ResumeEgress", "")] {
+        let (status, info) = call(&server, method, &may, &running).await;
         assert_eq!((status, info["details"].as_str().unwrap_or_default()), (200, details));
     }
+    assert_eq!(call(&server, "UpdateLayout", &may, &running).await.1["room_composite"]["layout"], "speaker");
 
     let refused = [
         ("StopEgress", "{\"egress_id\": \"EG_old\"}", 412, "failed_precondition"),
@@ -61,7 +76,7 @@ async fn egress_calls_need_the_record_grant_and_return_twirp_errors() {
 
 #[tokio::test]
 async fn recording_is_downloaded_whole_or_in_part() {
-    let server = server(|_| {}).await;
+    let (server, _ada) = with_meeting().await;
     assert_eq!(server.ask("GET", "/recordings/EG_old", "", "").await.0, 401);
     let may = recorder(true);
     let (status, head, body) = server.ask("GET", "/recordings/EG_old", &may, "").await;
@@ -73,13 +88,13 @@ async fn recording_is_downloaded_whole_or_in_part() {
     assert_eq!(server.ask("GET", "/recordings/EG_old", &format!("{may}Range: bytes=10-\r\n"), "").await.0, 416);
     assert_eq!(server.get("/recordings/EG_unknown", &may).await, (404, "no such recording".into()));
 
-    let running = "the recording has no file: its status is EGRESS_ACTIVE";
-    assert_eq!(server.get("/recordings/EG_new", &may).await, (404, running.into()));
+    let (status, why) = server.get(&format!("/recordings/{}", start(&server).await), &may).await;
+    assert!(status == 404 && why.starts_with("the recording has no file: its status is EGRESS_"), "{why}");
 }
 
 #[tokio::test]
 async fn token_for_one_room_controls_only_recordings_of_that_room() {
-    let server = server(|_| {}).await;
+    let (server, _ada) = with_meeting().await;
     let of = |room: &str| {
         let video = VideoGrants {
             room_record: true,
@@ -91,6 +106,7 @@ async fn token_for_one_room_controls_only_recordings_of_that_room() {
         format!("Authorization: Bearer {}\r\n", changed(|claims| claims.video = video))
     };
 
+    let running = json!({ "egress_id": start(&server).await }).to_string();
     let webhook = "{\"room_name\": \"r\", \"webhooks\": [{\"url\": \"http://a\"}]}";
     for (method, body, own, other) in [
         ("StartRoomCompositeEgress", "{\"room_name\": \"r\"}", 200, 401),
@@ -99,8 +115,8 @@ async fn token_for_one_room_controls_only_recordings_of_that_room() {
         ("StartEgress", r#"{"room_name": "r", "template": {}, "outputs": [{"file": {}}]}"#, 200, 401),
         ("ListEgress", "{\"room_name\": \"r\"}", 200, 401),
         ("ListEgress", "{}", 401, 401),
-        ("starling.Egress/PauseEgress", "{\"egress_id\": \"EG_new\"}", 200, 401),
-        ("StopEgress", "{\"egress_id\": \"EG_new\"}", 200, 401),
+        ("starling.Egress/PauseEgress", &running, 200, 401),
+        ("StopEgress", &running, 200, 401),
         ("livekit.RoomService/DeleteRoom", "{\"room\": \"r\"}", 200, 401),
         ("livekit.RoomService/CreateRoom", "{\"name\": \"r\"}", 401, 401),
     ] {
@@ -114,7 +130,7 @@ async fn token_for_one_room_controls_only_recordings_of_that_room() {
 
 #[tokio::test]
 async fn recording_is_watched_by_link_without_a_token() {
-    let server = server(|_| {}).await;
+    let (server, _ada) = with_meeting().await;
     let link = async |id: &str, headers: &str, body: &str| {
         let path = format!("/recordings/{id}/links");
         let (status, _, answer) = server.ask("POST", &path, &format!("{headers}{JSON}"), body).await;
@@ -143,7 +159,7 @@ async fn recording_is_watched_by_link_without_a_token() {
 
     let (status, _, body) = server.ask("GET", &format!("/recordings/EG_old/status?link={query}"), "", "").await;
     let progress: serde_json::Value = serde_json::from_str(&body).expect("JSON");
-    assert_eq!((status, &progress["room"], &progress["status"]), (200, &json!("r"), &json!("EGRESS_ACTIVE")));
+    assert_eq!((status, &progress["room"], &progress["status"]), (200, &json!("r"), &json!("EGRESS_COMPLETE")));
 
     for path in ["/recordings/EG_x", "/recordings/EG_x/status", "/recordings/EG_old/status"] {
         let query = if path.contains("EG_old") { "x" } else { query };

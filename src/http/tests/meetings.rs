@@ -5,14 +5,9 @@ use crate::config::{MeetingAccess, MeetingUser};
 use starling_protocol::token::verify;
 
 pub(super) async fn meetings(access: MeetingAccess) -> Server {
-    meetings_with_privacy(access, true).await
-}
-
-pub(super) async fn meetings_with_privacy(access: MeetingAccess, is_private: bool) -> Server {
     let hash = Secret::new(admin::hash());
     server(|config| {
         config.meetings.access = access;
-        config.meetings.private = is_private;
         config.meetings.users =
             ["ada", "bob"].map(|name| MeetingUser { name: name.into(), password_hash: hash.clone() }).into();
     })
@@ -44,6 +39,16 @@ async fn join(server: &Server, headers: &str, room: &str, link: Option<&str>) ->
     assert!(claims.video.room_join && claims.video.room == room && claims.video.only_room && claims.admin.is_empty());
     assert_eq!([room_admin, room_create, room_record], [answer["role"] == "host"; 3]);
     answer["role"].as_str().expect("a role").to_owned()
+}
+
+/// Lets somebody into a room of the meeting page, if the access mode has any way in.
+async fn enter(server: &Server, room: &str, access: MeetingAccess, link: &str) -> Option<Client> {
+    let login = if access == MeetingAccess::Login { log_in_as(server, "bob").await } else { String::new() };
+    let (_, answer) = post(server, "/meet/join", &login, json!({ "room": room, "name": "First", "link": link })).await;
+    let mut client =
+        server.connect(&format!("/rtc?access_token={}", answer["token"].as_str()?)).await.expect("a session");
+    response(&mut client).await;
+    Some(client)
 }
 
 async fn log_in(server: &Server) -> String {
@@ -98,6 +103,7 @@ async fn access_mode_decides_who_joins_and_who_is_host() {
             link(&server, "busy", "guest").await;
         }
 
+        let _first = enter(&server, "busy", access, &guest).await;
         let user = log_in(&server).await;
         let found = [
             join(&server, "", "empty", None).await,

@@ -24,7 +24,7 @@ async fn routes_exist_with_and_without_the_path_prefix() {
         let (_, landing) = server.get(&format!("{prefix}/"), "Accept: text/html\r\n").await;
         assert!(landing.contains("href=\"/a/video/meet\""), "{landing}");
         let mut client = server.connect(&format!("{prefix}{path}")).await.expect("session");
-        assert_eq!(response(&mut client).await, pong(1));
+        assert!(matches!(response(&mut client).await.message, Some(lk::signal_response::Message::Join(_))));
 
         let (_, body) = server.get(&format!("{prefix}/meet/token?room=r&identity=i"), "").await;
         assert!(body.contains("\"url\":\"ws://node:7880/a/video\""), "{body}");

@@ -5,14 +5,9 @@ use std::time::Duration;
 
 #[tokio::test]
 async fn draining_node_is_not_ready_but_live_and_accepts_sessions() {
-    let (media, _) = MediaPlane::without_workers(1);
-    let (state, _) =
-        HttpState::new(&Config { keys: KeyRing::single("devkey", "secret"), ..Config::default() }, media, None);
-    let cluster = Arc::new(alone());
-    let rooms = Arc::new(FakeRooms::default());
-    start_serving(&state, &rooms, cluster.clone());
-
-    let server = serve(state, rooms).await;
+    let server = server(|_| {}).await;
+    let cluster = &server.rooms().node().cluster;
+    server.open_room("r").await;
     assert_eq!(server.get("/ready", "").await, (200, "OK".into()));
     cluster.set_draining(true);
 
@@ -31,10 +26,7 @@ async fn draining_node_is_not_ready_but_live_and_accepts_sessions() {
 
 #[tokio::test]
 async fn requests_wait_until_the_node_has_started() {
-    let config = Config { keys: KeyRing::single("devkey", "secret"), ..Config::default() };
-    let (media, _) = MediaPlane::without_workers(1);
-    let (state, _) = HttpState::new(&config, media, None);
-    let server = serve(Arc::clone(&state), Arc::new(FakeRooms::default())).await;
+    let (server, complete_start) = starting(|_| {}).await;
     let wrong = changed(|claims| claims.exp = 1);
     assert_eq!(server.get(&format!("/rtc/validate?access_token={wrong}"), "").await.0, 401, "no request waits in vain");
 
@@ -45,7 +37,7 @@ async fn requests_wait_until_the_node_has_started() {
     };
     let start = async {
         assert_eq!(server.get("/ready", "").await, (503, "node is starting".into()));
-        start_serving(&state, &server.rooms, Arc::new(alone()));
+        complete_start();
     };
     let (_joined, valid, list, ()) = tokio::join!(server.joined(), server.get(&validate, ""), list, start);
 
@@ -54,8 +46,7 @@ async fn requests_wait_until_the_node_has_started() {
 
 #[tokio::test]
 async fn requests_are_refused_if_the_start_takes_too_long() {
-    let (media, _) = MediaPlane::without_workers(1);
-    let (state, _) = HttpState::new(&Config::default(), media, None);
-    let refused = state.services_within(Duration::from_millis(10)).await.map(drop);
+    let (server, _) = starting(|_| {}).await;
+    let refused = server.state.services_within(Duration::from_millis(10)).await.map(drop);
     assert_eq!(refused.expect_err("the node never starts").to_string(), "node is starting");
 }

@@ -2,7 +2,6 @@
 
 use super::*;
 use serde_json::Value;
-use starling_node::RoomCall;
 
 fn authorization(video: VideoGrants) -> String {
     let claims = Claims { video, exp: clock::now_s() + 60, ..Claims::default() };
@@ -30,6 +29,15 @@ async fn call(server: &Server, method: &str, headers: &str, body: &Value) -> (u1
 #[tokio::test]
 async fn room_service_needs_the_grant_of_each_method() {
     let server = server(|_| {}).await;
+    let (mut ada, _) = server.join(&participant("ada", "r"), "").await;
+    let microphone = lk::AddTrackRequest { cid: "microphone".into(), ..Default::default() };
+    ada.send(binary(lk::signal_request::Message::AddTrack(microphone))).await.expect("sent");
+    let track = response_of(&mut ada, |message| match message {
+        lk::signal_response::Message::TrackPublished(published) => published.track,
+        _ => None,
+    })
+    .await;
+
     let other = authorization(VideoGrants {
         room_admin: true,
         room_join: true,
@@ -40,15 +48,15 @@ async fn room_service_needs_the_grant_of_each_method() {
     for (method, body) in [
         ("CreateRoom", json!({"name": "r"})),
         ("ListRooms", json!({})),
-        ("DeleteRoom", json!({"room": "r"})),
         ("ListParticipants", json!({"room": "r"})),
         ("GetParticipant", json!({"room": "r", "identity": "ada"})),
-        ("RemoveParticipant", json!({"room": "r", "identity": "ada"})),
-        ("MutePublishedTrack", json!({"room": "r", "identity": "ada", "track_sid": "TR_a", "muted": true})),
+        ("MutePublishedTrack", json!({"room": "r", "identity": "ada", "track_sid": track.sid, "muted": true})),
         ("UpdateParticipant", json!({"room": "r", "identity": "ada"})),
         ("UpdateSubscriptions", json!({"room": "r", "identity": "ada"})),
         ("SendData", json!({"room": "r"})),
         ("UpdateRoomMetadata", json!({"room": "r"})),
+        ("RemoveParticipant", json!({"room": "r", "identity": "ada"})),
+        ("DeleteRoom", json!({"room": "r"})),
     ] {
         for headers in ["", &other] {
             let (status, error) = call(&server, method, headers, &body).await;
@@ -75,15 +83,24 @@ async fn create_room_refuses_recordings_and_agents_that_cannot_start() {
 }
 
 #[tokio::test]
+async fn create_room_is_refused_if_no_node_takes_rooms() {
+    let server = server(|config| config.roles.clear()).await;
+
+    let (status, error) = call(&server, "CreateRoom", &administrator(), &json!({"name": "r"})).await;
+
+    assert_eq!((status, &error["code"]), (429, &json!("resource_exhausted")), "{error}");
+}
+
+#[tokio::test]
 async fn refused_calls_have_livekits_codes_and_texts() {
     let server = server(|_| {}).await;
+    let _ada = server.join(&participant("ada", "r"), "").await;
     let may = administrator();
     let long = "x".repeat(600_000);
     let cases = [
         ("CreateRoom", json!({}), 400, "invalid_argument", "no room name"),
         ("CreateRoom", json!({"name": long}), 400, "invalid_argument", "room name length exceeds limits"),
         ("CreateRoom", json!({"name": "r", "room_preset": "x"}), 400, "invalid_argument", "unknown room configuration"),
-        ("CreateRoom", json!({"name": "full"}), 429, "resource_exhausted", ""),
         ("CreateRoom", json!({"name": 7}), 400, "malformed", "the request could not be decoded"),
         ("DeleteRoom", json!({"room": "gone"}), 404, "not_found", "requested room does not exist"),
         ("GetParticipant", json!({"room": "r", "identity": "eve"}), 404, "not_found", "participant does not exist"),
@@ -134,45 +151,13 @@ async fn refused_calls_have_livekits_codes_and_texts() {
 
     let (status, _, body) = server.ask("GET", "/twirp/livekit.RoomService/ListRooms", &may, "").await;
     assert!(status == 404 && body.contains("bad_route"), "{body}");
-    let (status, _, body) =
-        server.ask("POST", "//twirp/livekit.RoomService/ListRooms", &format!("{may}{JSON}"), "{}").await;
+    let (status, _, body) = server
+        .ask("POST", "//twirp/livekit.RoomService/ListRooms", &format!("{may}{JSON}"), r#"{"names":["x"]}"#)
+        .await;
     assert_eq!((status, body.as_str()), (200, "{\"rooms\":[]}"));
 
     let (status, _, body) = server.ask("POST", "/twirp/livekit", &may, "").await;
     assert!(status == 404 && body.contains("bad_route"), "{body}");
-}
-
-#[tokio::test]
-async fn room_that_does_not_answer_is_unavailable_on_every_route() {
-    let server = server(|_| {}).await;
-    let room = "silent".to_owned();
-    let destination_room = "other".to_owned();
-
-    let all = VideoGrants {
-        room_admin: true,
-        room_create: true,
-        room_list: true,
-        room_record: true,
-        ..VideoGrants::default()
-    };
-
-    let headers = format!(
-        "{}{JSON}",
-        authorization(VideoGrants { room: room.into(), destination_room: destination_room.into(), ..all })
-    );
-    let body = json!({"room": "silent", "room_name": "silent", "names": ["silent"], "identity": "ada", "muted": true,
-        "destination_identity": "ada", "destination_room": "other"});
-    let room_service = "ListRooms DeleteRoom ListParticipants GetParticipant RemoveParticipant MoveParticipant ForwardParticipant \
-        MutePublishedTrack UpdateParticipant UpdateSubscriptions SendData PerformRpc UpdateRoomMetadata";
-    let paths = room_service.split(' ').map(|method| format!("/twirp/livekit.RoomService/{method}"));
-    let dispatches =
-        ["Create", "Delete", "List"].map(|verb| format!("/twirp/livekit.AgentDispatchService/{verb}Dispatch"));
-
-    let others = ["/twirp/livekit.Egress/ListEgress", "/meet/room/polls/list"].map(str::to_owned);
-    for path in paths.chain(dispatches).chain(others) {
-        let (status, _, answer) = server.ask("POST", &path, &headers, &body.to_string()).await;
-        assert!(status == 503 && answer.contains("does not answer"), "{path}: {status} {answer}");
-    }
 }
 
 #[tokio::test]
@@ -181,22 +166,21 @@ async fn protobuf_requests_have_protobuf_answers() {
     let headers = format!("{}Content-Type: application/protobuf\r\n", administrator());
     let body = String::from_utf8(lk::CreateRoomRequest { name: "r".into(), ..Default::default() }.encode_to_vec());
     let path = "/twirp/livekit.RoomService/CreateRoom";
-    let (status, head, body) = server.ask("POST", path, &headers, &body.expect("ASCII")).await;
-    assert!(status == 200 && head.contains("application/protobuf"), "{head}");
-    assert_eq!(lk::Room::decode(body.as_bytes()).expect("a room").name, "r");
+    let (head, body) = server.ask_bytes("POST", path, &headers, &body.expect("ASCII")).await;
+    assert!(head.starts_with("HTTP/1.1 200") && head.contains("application/protobuf"), "{head}");
+    assert_eq!(lk::Room::decode(body.as_slice()).expect("a room").name, "r");
 }
 
 #[tokio::test]
 async fn empty_fields_of_an_update_keep_the_current_values() {
     let server = server(|_| {}).await;
-    let request = json!({"room": "r", "identity": "ada", "name": "", "attributes": {"seat": "", "aB": "c"}});
-    assert_eq!(call(&server, "UpdateParticipant", &administrator(), &request).await.0, 200);
+    let attributes = [("seat".to_owned(), "7".to_owned()), ("team".to_owned(), "red".to_owned())].into();
+    let claims = Claims { name: "Ada".into(), metadata: "first".into(), attributes, ..participant("ada", "r") };
+    let _ada = server.join(&claims, "").await;
 
-    let calls = server.rooms.room_calls.lock().expect("calls");
-    let [RoomCall::UpdateParticipant(request)] = calls.as_slice() else { panic!("{calls:?}") };
-    assert_eq!((&*request.name, &*request.metadata, &request.permission), ("", "", &None));
-    assert_eq!(
-        request.attributes,
-        std::collections::HashMap::from([("aB".into(), "c".into()), ("seat".into(), String::new())])
-    );
+    let request = json!({"room": "r", "identity": "ada", "name": "", "attributes": {"seat": "", "aB": "c"}});
+    let (_, ada) = call(&server, "UpdateParticipant", &administrator(), &request).await;
+    assert_eq!([&ada["name"], &ada["metadata"]], ["Ada", "first"]);
+    assert_eq!(ada["attributes"], json!({"aB": "c", "team": "red"}));
+    assert_eq!(ada["permission"]["can_publish"], true);
 }

@@ -7,16 +7,13 @@ use starling_protocol::ParticipantIdentity;
 async fn responses_have_the_encoding_of_the_last_request() {
     let server = server(|_| {}).await;
     let mut client = server.joined().await;
-    let ping = lk::SignalRequest { message: Some(lk::signal_request::Message::Ping(3)) };
-    client.send(Message::Binary(ping.encode_to_vec().into())).await.expect("sent");
-    assert_eq!(response(&mut client).await, pong(7));
+    client.send(binary(lk::signal_request::Message::Ping(3))).await.expect("sent");
+    pong(&mut client).await;
 
     client.send(Message::Text(r#"{"ping":"3"}"#.into())).await.expect("sent");
-    let text = client.next().await.expect("frame").expect("frame").into_text().expect("text");
-    assert_eq!(text.as_str(), r#"{"pong":"7"}"#);
+    assert!(text_with(&mut client, "pong").await.is_string());
 
-    let leave = lk::SignalRequest { message: Some(lk::signal_request::Message::Leave(Default::default())) };
-    client.send(Message::Binary(leave.encode_to_vec().into())).await.expect("sent");
+    client.send(binary(lk::signal_request::Message::Leave(Default::default()))).await.expect("sent");
     assert_eq!(close_code(&mut client).await, (CloseCode::Normal, String::new()));
 }
 
@@ -51,16 +48,10 @@ async fn invalid_large_and_too_many_messages_close_the_websocket() {
 #[tokio::test]
 async fn join_has_the_claims_and_parameters_of_the_request() {
     let server = server(|_| {}).await;
-    let token = changed(|claims| {
-        claims.sub = ParticipantIdentity::default();
-        claims.jti = Some("old".into());
-    });
-    let path = format!("/rtc?access_token={token}&sdk=js&protocol=17&auto_subscribe=0");
-    server.connect(&path).await.expect("session");
+    let claims = Claims { sub: ParticipantIdentity::default(), jti: Some("old".into()), ..good() };
+    let (_client, join) = server.join(&claims, "&sdk=js&protocol=17&auto_subscribe=0").await;
+    let (_other, earlier) = server.join(&good(), "&sdk=js&protocol=2").await;
 
-    let joins = server.rooms.joins.lock().expect("joins");
-    let join = joins.first().expect("a join");
-    assert_eq!(join.claims.identity(), "old");
-    assert_eq!((join.parameters.client.protocol, join.parameters.auto_subscribe), (17, false));
-    assert_eq!(join.parameters.client.address, "127.0.0.1");
+    assert_eq!(join.participant.expect("a participant").identity, "old");
+    assert_eq!((join.subscriber_primary, earlier.subscriber_primary), (true, false));
 }

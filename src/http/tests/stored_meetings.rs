@@ -1,10 +1,9 @@
 //! Stored meetings: their owners, their settings in tokens and rooms, identities of browsers, and the brand.
 
-use super::meetings::{host_of, link, log_in_as, meetings, meetings_with_privacy, post};
+use super::meetings::{host_of, link, log_in_as, meetings, post};
 use super::*;
 use crate::config::MeetingAccess::{Link, Login, Open};
 use serde_json::Value;
-use starling_node::RoomCall;
 use starling_protocol::token::verify;
 
 async fn send(server: &Server, method: &str, path: &str, headers: &str, body: Value) -> (u16, Value) {
@@ -34,8 +33,7 @@ fn with_token(claims: &Claims) -> String {
 
 #[tokio::test]
 async fn only_its_owner_sees_changes_and_deletes_a_meeting() {
-    // The fake lists every room as running, and a private meeting cannot be deleted then.
-    let server = meetings_with_privacy(Link, false).await;
+    let server = meetings(Link).await;
     let ada = log_in_as(&server, "ada").await;
     let bob = log_in_as(&server, "bob").await;
     let request = json!({ "title": " Maths 7B ", "entry": "waiting", "locks": ["notes", "chat"] });
@@ -109,44 +107,48 @@ async fn owner_is_host_and_an_early_guest_is_not() {
 }
 
 #[tokio::test]
-async fn changes_of_hosts_reach_older_tokens_but_not_applications() {
+async fn changes_of_hosts_are_stored_but_not_those_of_applications() {
     let server = meetings(Link).await;
-    let guest = link(&server, "class", "guest").await;
+    let guest_link = link(&server, "class", "guest").await;
     let host = link(&server, "class", "host").await;
-    let guest = join(&server, "", json!({ "room": "class", "link": guest })).await.1;
+    let guest = join(&server, "", json!({ "room": "class", "link": guest_link })).await.1;
     let host = join(&server, "", json!({ "room": "class", "link": host })).await.1;
-    let mut application = good();
-    application.video.room = "class".into();
+    let mut application = participant("application", "class");
     application.video.room_admin = true;
 
     let change =
         async |by, path: &str, body| post(&server, &format!("/meet/room/{path}"), &with_token(by), body).await.0;
-    let tags_at_join = async |claims| {
-        server.connect(&format!("/rtc?access_token={}", token(claims))).await.expect("a session");
-        tags(&server.rooms.joins.lock().expect("joins").last().expect("a join").claims)
-    };
+    let stored = async || tags(&join(&server, "", json!({ "room": "class", "link": guest_link })).await.1);
+    let _sessions = [server.join(&host, "").await, server.join(&guest, "").await, server.join(&application, "").await];
 
     assert_eq!(change(&guest, "entry/mode", json!({ "mode": "waiting" })).await, 403);
     assert_eq!(change(&application, "entry/mode", json!({ "mode": "waiting" })).await, 200);
-    assert_eq!(change(&host, "locks/set", json!({ "locks": { "notes": true }, "identity": "cem" })).await, 200);
-    assert_eq!(tags_at_join(&guest).await, json!(null));
+    assert_eq!(change(&host, "locks/set", json!({ "locks": { "notes": true }, "identity": guest.sub })).await, 200);
+    assert_eq!(stored().await, json!(null));
 
     assert_eq!(change(&host, "entry/mode", json!({ "mode": "locked" })).await, 200);
     assert_eq!(change(&host, "locks/set", json!({ "locks": { "chat": true, "camera": true } })).await, 200);
     assert_eq!(change(&host, "locks/set", json!({ "locks": { "camera": false } })).await, 200);
-    assert_eq!(tags_at_join(&guest).await, json!({ "starling.entry": "waiting", "starling.locks": "chat" }));
-    assert_eq!(tags_at_join(&application).await, json!(null));
+    assert_eq!(stored().await, json!({ "starling.entry": "waiting", "starling.locks": "chat" }));
 
-    server.rooms.room_calls.lock().expect("calls").clear();
     let request = json!({ "room": "class", "entry": "open", "locks": [] });
     assert_eq!(post(&server, "/meet/links", &bearer("operator"), request).await.0, 200);
+    assert_eq!(stored().await, json!(null));
+    let late = join(&server, "", json!({ "room": "class", "link": guest_link })).await.1;
+    let permission = server.join(&late, "").await.1.participant.and_then(|late| late.permission);
+    assert!(permission.is_some_and(|it| it.can_subscribe && it.can_publish_data), "the running room is open too");
+}
 
-    let calls = server.rooms.room_calls.lock().expect("calls").clone();
-    let paths = calls
-        .iter()
-        .filter_map(|call| if let RoomCall::Meeting { method, .. } = call { Some(method.path()) } else { None });
-    assert_eq!(paths.collect::<Vec<_>>(), ["locks/set", "entry/mode"]);
-    assert_eq!(tags_at_join(&guest).await, json!(null));
+#[tokio::test]
+async fn token_from_before_a_change_opens_the_room_with_that_change() {
+    let server = meetings(Link).await;
+    let guest_link = link(&server, "class", "guest").await;
+    let guest = join(&server, "", json!({ "room": "class", "link": guest_link })).await.1;
+    let request = json!({ "room": "class", "entry": "waiting" });
+    assert_eq!(post(&server, "/meet/links", &bearer("operator"), request).await.0, 200);
+
+    let permission = server.join(&guest, "").await.1.participant.and_then(|guest| guest.permission);
+    assert!(permission.is_some_and(|it| !it.can_subscribe), "the guest waits");
 }
 
 #[tokio::test]

@@ -4,7 +4,16 @@ use super::*;
 
 #[tokio::test]
 async fn refusals_have_livekits_status_and_text() {
-    let server = server(|_| {}).await;
+    let server = server(|config| {
+        config.room.auto_create = false;
+        config.room.max_participants = 2;
+    })
+    .await;
+    server.open_room("r").await;
+    server.open_room("full").await;
+    let _present =
+        [server.join(&participant("ada", "full"), "").await, server.join(&participant("bob", "full"), "").await];
+
     let other_secret = sign(&good(), "devkey", &Secret::new("other")).expect("token");
     let other_key = sign(&good(), "nokey", &Secret::new("secret")).expect("token");
 

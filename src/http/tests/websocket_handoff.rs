@@ -1,30 +1,29 @@
-//! WebSockets that continue in the node's next process.
+//! WebSockets that continue in the node's next process. The node plays its next process itself, and another one hosts the room.
 
 use super::*;
 use crate::http::rtc::websocket_handoff::{DetachedWebSockets, HandoffError};
-use std::sync::atomic::Ordering;
+use lk::leave_request::Action;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 
-fn ping(number: i64) -> Message {
-    let ping = lk::SignalRequest { message: Some(lk::signal_request::Message::Ping(number)) };
-    Message::Binary(ping.encode_to_vec().into())
+async fn client(server: &Server, identity: &str) -> Client {
+    server.join(&participant(identity, "r"), "&sdk=js&protocol=16").await.0
 }
 
-/// Detaches the session from the WebSocket: the host has handled only its first request.
-fn detach() -> Message {
-    let request = lk::signal_request::Message::SyncState(lk::SyncState::default());
-    Message::Binary(lk::SignalRequest { message: Some(request) }.encode_to_vec().into())
+/// Detaches sessions from their WebSockets, until the handoff has so many.
+async fn detach(server: &Server, places: usize) {
+    server.state.handoff.open(places);
+    server.rooms().detach_websockets();
+    while !server.state.handoff.is_full() {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
 }
 
 /// The WebSockets that a server leaves to the next process.
-async fn detached(server: &Server) -> DetachedWebSockets {
-    let gone = async {
-        while server.state.connected.websockets() > 0 {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(5), gone).await.expect("the WebSockets are collected");
+async fn collect(server: &Server) -> DetachedWebSockets {
+    while server.state.connected.websockets() > 0 {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
     server.state.handoff.close()
 }
 
@@ -36,82 +35,71 @@ fn continue_all(detached: DetachedWebSockets, next: &Server) {
 
 #[tokio::test]
 async fn next_process_gets_unhandled_requests_and_partial_messages() {
-    let first = server(|_| {}).await;
-    first.state.handoff.open(1);
-    let mut client = first.joined().await;
-    client.send(ping(1)).await.expect("sent");
-    assert_eq!(response(&mut client).await, pong(7));
-
-    client.send(detach()).await.expect("sent");
+    let (server, _host) = pair().await;
+    let mut client = client(&server, "ada").await;
     let mut text = br#"{"ping":"3"}"#.to_vec();
     text.iter_mut().for_each(|byte| *byte ^= 0x55);
-
     let frame = [&[0x81, 0x80 | 12, 0x55, 0x55, 0x55, 0x55][..], &text].concat();
+
+    // The host receives the request to detach first, and so does not handle the ping.
+    server.state.handoff.open(1);
+    server.rooms().detach_websockets();
+    client.send(binary(lk::signal_request::Message::Ping(1))).await.expect("sent");
     client.get_mut().write_all(&frame[..9]).await.expect("the begin of a frame");
-    let detached = detached(&first).await;
+    let detached = collect(&server).await;
     assert_eq!(detached.len(), 1);
 
-    let next = server(|_| {}).await;
-    continue_all(detached, &next);
-    assert_eq!(response(&mut client).await, pong(7), "the answer to the unhandled request");
-
+    continue_all(detached, &server);
+    pong(&mut client).await;
     client.get_mut().write_all(&frame[9..]).await.expect("its end");
-    let answer = client.next().await.expect("a frame").expect("a good frame").into_text().expect("text");
-    assert_eq!(answer.as_str(), r#"{"pong":"7"}"#);
-    assert_eq!(next.state.connected.websockets(), 1);
+    text_with(&mut client, "pong").await;
+    assert_eq!(server.state.connected.websockets(), 1);
 }
 
 #[tokio::test]
-async fn client_resumes_if_the_handoff_has_no_place_left() {
-    let server = server(|_| {}).await;
-    server.state.handoff.open(1);
-    let mut one = server.joined().await;
-    let mut other = server.joined().await;
-    one.send(detach()).await.expect("sent");
+async fn websocket_stays_if_the_handoff_has_no_place_left() {
+    let (server, _host) = pair().await;
+    let mut clients = [client(&server, "ada").await, client(&server, "bob").await];
+    detach(&server, 1).await;
 
-    while !server.state.handoff.is_full() {
-        tokio::time::sleep(Duration::from_millis(1)).await;
-    }
-
-    other.send(detach()).await.expect("sent");
-    let response_message = response(&mut other).await.message;
-    assert!(matches!(response_message, Some(lk::signal_response::Message::Leave(_))), "{response_message:?}");
+    let answers = clients.each_mut().map(|client| {
+        Box::pin(async {
+            client.send(binary(lk::signal_request::Message::Ping(1))).await.expect("sent");
+            pong(client).await;
+        })
+    });
+    futures_util::future::select_all(answers).await;
+    assert_eq!(server.state.connected.websockets(), 1);
 }
 
 #[tokio::test]
 async fn client_is_prompted_to_resume_if_its_session_cannot_continue() {
-    let first = server(|_| {}).await;
-    first.state.handoff.open(1);
-    let mut client = first.joined().await;
-    client.send(Message::Text(r#"{"syncState":{}}"#.into())).await.expect("sent");
+    let (server, host) = pair().await;
+    let mut client = client(&server, "ada").await;
+    client.send(Message::Text(r#"{"ping":"3"}"#.into())).await.expect("sent");
+    text_with(&mut client, "pong").await;
+    detach(&server, 1).await;
+    let detached = collect(&server).await;
 
-    let detached = detached(&first).await;
-    let next = server(|_| {}).await;
-    next.rooms.loses_sessions.store(true, Ordering::Relaxed);
-    continue_all(detached, &next);
-
-    let response_message = client.next().await.expect("a frame").expect("a good frame").into_text().expect("text");
-    let response_message: lk::SignalResponse = serde_json::from_str(&response_message).expect("protojson");
-    let Some(lk::signal_response::Message::Leave(leave)) = response_message.message else {
-        panic!("{response_message:?}")
-    };
-    assert_eq!(leave.action(), lk::leave_request::Action::Resume);
+    host.rooms().delete_room(&"r".into()).await.expect("a closed room");
+    continue_all(detached, &server);
+    assert_eq!(text_with(&mut client, "leave").await["action"], Action::Resume.as_str_name());
     assert_eq!(close_code(&mut client).await.0, CloseCode::Restart);
 }
 
 #[tokio::test]
 async fn streams_close_if_their_record_is_damaged() {
-    let first = server(|_| {}).await;
-    first.state.handoff.open(2);
-    let mut client = first.joined().await;
-    client.send(detach()).await.expect("sent");
+    let (server, _host) = pair().await;
+    let mut client = client(&server, "ada").await;
+    detach(&server, 1).await;
 
     let mut record = Vec::new();
-    let streams = detached(&first).await.write(&mut record).expect("written");
+    let streams = collect(&server).await.write(&mut record).expect("written");
     record.truncate(record.len() - 1);
 
     let broken = DetachedWebSockets::read(record.as_slice(), streams);
     assert!(matches!(&broken, Err(HandoffError::Unreadable(_))), "{broken:?}");
-    let end = client.next().await;
-    assert!(matches!(end, None | Some(Err(_))), "{end:?}");
+    while let Some(Ok(frame)) = client.next().await {
+        assert!(frame.is_binary(), "{frame:?}");
+    }
 }

@@ -4,10 +4,10 @@ use super::call::Call;
 use super::error::{Code, TwirpError};
 use super::room_service::{ask_room, check_length, list};
 use crate::http::state::HttpState;
-use crate::room_backend::RoomBackend;
 use axum::response::Response;
 use starling_access::{Action, Caller, Object};
 use starling_node::RoomCall;
+use starling_node::Rooms;
 use starling_protocol::RoomName;
 use starling_protocol::limits::Limits;
 use starling_protocol::livekit as lk;
@@ -18,7 +18,7 @@ use std::collections::HashMap;
 /// Carries out a call.
 pub(super) async fn serve(
     state: &HttpState,
-    rooms: &dyn RoomBackend,
+    rooms: &Rooms,
     caller: &Caller,
     method: &str,
     call: &Call,
@@ -68,7 +68,7 @@ pub(super) fn check_agent(
 
 /// Dispatches agents to a room. With `auto_create`, a missing room is created.
 async fn create(
-    rooms: &dyn RoomBackend,
+    rooms: &Rooms,
     request: lk::CreateAgentDispatchRequest,
     auto_create: bool,
 ) -> Result<lk::AgentDispatch, TwirpError> {

@@ -4,11 +4,11 @@ use super::call::Call;
 use super::error::{Code, TwirpError};
 use crate::http::door::recordings::recording_facts;
 use crate::http::state::HttpState;
-use crate::room_backend::RoomBackend;
 use axum::response::Response;
 use starling_access::{Action, Caller, Object};
 use starling_audit::{AuditAction, AuditEvent};
 use starling_egress::{EgressFilter, reported, requested_webhooks};
+use starling_node::Rooms;
 use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
@@ -16,12 +16,7 @@ use starling_room_logic::{Plan, RecordingControl, StreamChange};
 use starling_webhooks::check_webhooks;
 
 /// `PauseEgress` and `ResumeEgress`, with the messages of `StopEgress`.
-pub(super) async fn pause(
-    rooms: &dyn RoomBackend,
-    caller: &Caller,
-    method: &str,
-    call: &Call,
-) -> Result<Response, TwirpError> {
+pub(super) async fn pause(rooms: &Rooms, caller: &Caller, method: &str, call: &Call) -> Result<Response, TwirpError> {
     let order = match method {
         "PauseEgress" => RecordingControl::Pause,
         "ResumeEgress" => RecordingControl::Resume,
@@ -34,7 +29,7 @@ pub(super) async fn pause(
 /// Carries out a call.
 pub(super) async fn serve(
     state: &HttpState,
-    rooms: &dyn RoomBackend,
+    rooms: &Rooms,
     caller: &Caller,
     method: &str,
     call: &Call,
@@ -70,7 +65,7 @@ pub(super) async fn serve(
 
 async fn start(
     state: &HttpState,
-    rooms: &dyn RoomBackend,
+    rooms: &Rooms,
     caller: &Caller,
     request: Request,
 ) -> Result<lk::EgressInfo, TwirpError> {
@@ -136,14 +131,14 @@ fn room_of(request: &Request) -> &str {
 }
 
 async fn control(
-    rooms: &dyn RoomBackend,
+    rooms: &Rooms,
     caller: &Caller,
     id: &str,
     order: RecordingControl,
 ) -> Result<lk::EgressInfo, TwirpError> {
     // A token for all rooms needs no search for the recording.
     if caller.may(Action::Record, Object::Room(&"".into())).is_err() {
-        let found = rooms.recordings(EgressFilter { id: id.to_owned(), ..EgressFilter::default() }).await?;
+        let found = rooms.recordings(&EgressFilter { id: id.to_owned(), ..EgressFilter::default() }).await?;
         let recording = found.into_iter().next().unwrap_or_default();
         caller.may(Action::Record, Object::Recording(recording_facts(&recording)))?;
     }
@@ -151,14 +146,14 @@ async fn control(
 }
 
 async fn list(
-    rooms: &dyn RoomBackend,
+    rooms: &Rooms,
     caller: &Caller,
     request: lk::ListEgressRequest,
 ) -> Result<lk::ListEgressResponse, TwirpError> {
     let lk::ListEgressRequest { room_name: room, egress_id: id, active, .. } = request;
     caller.may(Action::Record, Object::Room(RoomName::from_ref(&room)))?;
 
-    let mut items = rooms.recordings(EgressFilter { room: room.into(), id, active, skips_archive: false }).await?;
+    let mut items = rooms.recordings(&EgressFilter { room: room.into(), id, active, skips_archive: false }).await?;
     items.retain(|info| caller.may(Action::Record, Object::Recording(recording_facts(info))).is_ok());
     Ok(lk::ListEgressResponse { items: items.into_iter().map(reported).collect(), next_page_token: None })
 }

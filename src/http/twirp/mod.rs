@@ -14,7 +14,6 @@ use super::door;
 use super::refusal::Refusal;
 use super::response::{open_to_pages, preflight};
 use super::state::HttpState;
-use crate::room_backend::RoomBackend;
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, FromRequest, Path, Request, State};
@@ -25,6 +24,7 @@ use axum::routing::any;
 use call::Call;
 use error::{Code, TwirpError};
 use starling_access::Caller;
+use starling_node::Rooms;
 use std::sync::Arc;
 
 /// Routes of the server API, with `start` before each path.
@@ -58,14 +58,14 @@ async fn answer(state: &Arc<HttpState>, service: &str, method: &str, request: Re
     DefaultBodyLimit::max(state.limits.get().api_body_bytes()).apply(&mut request);
 
     let body = Bytes::from_request(request, state).await.map_err(IntoResponse::into_response)?;
-    let rooms = &*state.services_after_start().await.map_err(refuse)?.rooms;
+    let rooms = &state.services_after_start().await.map_err(refuse)?.rooms;
     let result = dispatch(state, rooms, &caller, service, method, &headers, body).await;
     result.map_err(IntoResponse::into_response)
 }
 
 async fn dispatch(
     state: &HttpState,
-    rooms: &dyn RoomBackend,
+    rooms: &Rooms,
     caller: &Caller,
     service: &str,
     method: &str,

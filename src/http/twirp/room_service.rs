@@ -5,11 +5,11 @@ use super::call::Call;
 use super::error::{Code, TwirpError};
 use crate::http::door::standing::standing_of_target;
 use crate::http::state::HttpState;
-use crate::room_backend::RoomBackend;
 use axum::response::Response;
 use prost::Message;
 use starling_access::{Action, Caller, Object};
 use starling_audit::{AuditAction, AuditEvent};
+use starling_node::Rooms;
 use starling_node::{RoomAnswer, RoomCall, Transfer};
 use starling_protocol::limits::{Limits, TOKEN_LEEWAY_SECONDS};
 use starling_protocol::livekit as lk;
@@ -34,7 +34,7 @@ const HOST_ATTRIBUTES: [&str; 3] = ["starling.hand", "starling.spotlight", "star
 /// Carries out a call.
 pub(super) async fn serve(
     state: &HttpState,
-    rooms: &dyn RoomBackend,
+    rooms: &Rooms,
     caller: &Caller,
     method: &str,
     call: &Call,
@@ -61,7 +61,7 @@ pub(super) async fn serve(
 
 struct RoomService<'a> {
     state: &'a HttpState,
-    rooms: &'a dyn RoomBackend,
+    rooms: &'a Rooms,
     limits: &'a Limits,
     caller: &'a Caller,
     /// `room.enable_remote_unmute`.
@@ -78,13 +78,9 @@ pub(super) fn check_length(what: &str, bytes: usize, limit: u32) -> Result<(), T
 }
 
 /// Has the room perform a call, and returns its answer or its error.
-pub(super) async fn call_room(
-    rooms: &dyn RoomBackend,
-    room: &RoomName,
-    call: RoomCall,
-) -> Result<RoomAnswer, TwirpError> {
+pub(super) async fn call_room(rooms: &Rooms, room: &RoomName, call: RoomCall) -> Result<RoomAnswer, TwirpError> {
     let not_found = call.not_found();
-    match rooms.call_room(room, call).await? {
+    match rooms.call(room, call).await? {
         RoomAnswer::Refused(refusal) => Err(refusal.into()),
         RoomAnswer::Nothing => Err(not_found.into()),
         answer => Ok(answer),
@@ -93,7 +89,7 @@ pub(super) async fn call_room(
 
 /// The same for a call whose answer is a message.
 pub(super) async fn ask_room<M: Message + Default>(
-    rooms: &dyn RoomBackend,
+    rooms: &Rooms,
     room: &RoomName,
     call: RoomCall,
 ) -> Result<M, TwirpError> {
@@ -105,7 +101,7 @@ pub(super) async fn ask_room<M: Message + Default>(
 
 /// The same for a list, which is empty if the room does not exist.
 pub(super) async fn list<M: Message + Default>(
-    rooms: &dyn RoomBackend,
+    rooms: &Rooms,
     room: &RoomName,
     call: RoomCall,
 ) -> Result<M, TwirpError> {
@@ -129,7 +125,7 @@ impl RoomService<'_> {
 
         let plans = request.egress.as_ref().map_or(Ok(Vec::new()), starling_room_logic::check_auto_egress);
         for plan in plans.map_err(|error| TwirpError::new(Code::InvalidArgument, format!("egress: {error}")))? {
-            self.rooms.check_destinations(plan).await?;
+            self.rooms.egress().check_destinations(&plan).await?;
         }
         Ok(self.rooms.create_room(request).await?)
     }
@@ -234,7 +230,7 @@ impl RoomService<'_> {
             }
             Err(denial) => return Err(denial.into()),
         };
-        self.rooms.revoke_tokens(revocation).await;
+        self.rooms.revocations().revoke(vec![revocation]).await;
 
         Ok(())
     }

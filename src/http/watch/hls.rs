@@ -35,19 +35,19 @@ pub(super) async fn file(State(state): State<Arc<HttpState>>, Path(address): Pat
 }
 
 async fn answer(state: &HttpState, Address { id, link, file }: Address, uri: &Uri) -> Result<Response, Refusal> {
-    let rooms = Arc::clone(&state.services()?.rooms);
+    let rooms = state.rooms()?.clone();
     let is_valid = |link: String| is_link(state, &link, &id) || is_link(state, &link, &for_viewers(&id));
-    if !link.map_or_else(|| rooms.is_hls_public(), is_valid) {
+    if !link.map_or_else(|| rooms.egress().is_hls_public(), is_valid) {
         return Ok(text(StatusCode::UNAUTHORIZED, "permissions denied: the link is missing, wrong or has expired"));
     }
 
     // Nodes keep the last segments for a while after the end.
-    if rooms.node().is_some_and(|node| node.objects().catalog().is_deleted(&id)) {
+    if rooms.objects().catalog().is_deleted(&id) {
         return Err(Refusal::Unknown("stream"));
     }
     if file == NODES {
         // Without a link, only the id of a running stream is a permission.
-        let is_live = matches!(rooms.hls_file(&id, HlsRequest::Playlist(None)).await, HlsFile::Found(_));
+        let is_live = matches!(rooms.egress().hls_file(&id, HlsRequest::Playlist(None)).await, HlsFile::Found(_));
         return if is_live { other_nodes(state) } else { Err(Refusal::Unknown("running stream")) };
     }
 
@@ -64,7 +64,7 @@ async fn answer(state: &HttpState, Address { id, link, file }: Address, uri: &Ur
         (HlsRequest::of_media(&file).ok_or(Refusal::Unknown("file"))?, "video/mp4", "max-age=60, immutable")
     };
 
-    match rooms.hls_file(&id, request).await {
+    match rooms.egress().hls_file(&id, request).await {
         HlsFile::Found(bytes) => {
             return Ok(([(header::CONTENT_TYPE, content_type), (header::CACHE_CONTROL, cache)], bytes).into_response());
         }
@@ -76,7 +76,7 @@ async fn answer(state: &HttpState, Address { id, link, file }: Address, uri: &Ur
         }
         HlsFile::Pending => {}
         HlsFile::Missing | HlsFile::NoStream => {
-            let info = find(&*rooms, &id).await?.filter(is_served).ok_or(Refusal::Unknown("stream"))?;
+            let info = find(&rooms, &id).await?.filter(is_served).ok_or(Refusal::Unknown("stream"))?;
             if info.status() >= lk::EgressStatus::EgressEnding {
                 return Ok(text(StatusCode::GONE, "the stream has ended"));
             }

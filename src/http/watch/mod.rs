@@ -21,7 +21,6 @@ use super::refusal::Refusal;
 use super::response::{json, open_to_pages, preflight};
 use super::state::HttpState;
 use super::transcripts::transcript_state;
-use crate::room_backend::RoomBackend;
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
@@ -34,6 +33,7 @@ use serde_json::json;
 use starling_audit::{AuditAction, AuditEvent, actor_of};
 use starling_egress::{EgressFilter, RecordingWork};
 use starling_integrations::bigbluebutton::{Playback, Purpose};
+use starling_node::Rooms;
 use starling_objects::TranscriptState;
 use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
@@ -141,8 +141,8 @@ async fn create(
     body: Bytes,
 ) -> Result<Response, Refusal> {
     let LinkRequest { expires_s } = read_json(&headers, &body)?;
-    let rooms = Arc::clone(&state.services()?.rooms);
-    let recording = find(&*rooms, &id).await?.ok_or(Refusal::Unknown("recording"))?;
+    let rooms = state.rooms()?.clone();
+    let recording = find(&rooms, &id).await?.ok_or(Refusal::Unknown("recording"))?;
 
     // The check below refuses a recording that is no longer shared, for every caller.
     check_recording(&state, &caller, &recording, false).await?;
@@ -197,10 +197,10 @@ async fn status(
         return Err(Refusal::Permission);
     }
 
-    let rooms = Arc::clone(&state.services()?.rooms);
-    let info = find(&*rooms, &id).await?.ok_or(Refusal::Unknown("recording"))?;
+    let rooms = state.rooms()?.clone();
+    let info = find(&rooms, &id).await?.ok_or(Refusal::Unknown("recording"))?;
     let work = match info.status() {
-        EgressStatus::EgressEnding => rooms.recording_work().await.remove(&id).unwrap_or_default(),
+        EgressStatus::EgressEnding => rooms.egress().recording_work().await.remove(&id).unwrap_or_default(),
         _ => Vec::new(),
     };
     let (percent, left_s) = progress(&work);
@@ -214,7 +214,7 @@ async fn status(
         title: title.or_else(|| meeting?.title_when(info.started_at / 1_000_000).map(str::to_owned)),
         parts: playback.as_ref().map(|it| it.parts.iter().map(|part| it.path(part)).collect()),
         captions: playback.as_ref().map(|it| caption_files(&state, &id, it)).transpose()?.unwrap_or_default(),
-        has_chat: rooms.node().is_some_and(|node| node.objects().has_chat(&id)),
+        has_chat: rooms.objects().has_chat(&id),
         hides_download: playback.is_some() && state.integrations.hide_downloads,
         status: info.status().as_str_name(),
         percent,
@@ -249,6 +249,6 @@ fn progress(work: &[(RecordingWork, String)]) -> (Option<u8>, Option<u32>) {
 }
 
 /// The recording with this id.
-pub(super) async fn find(rooms: &dyn RoomBackend, id: &str) -> Result<Option<lk::EgressInfo>, Refusal> {
-    Ok(rooms.recordings(EgressFilter { id: id.to_owned(), ..EgressFilter::default() }).await?.pop())
+pub(super) async fn find(rooms: &Rooms, id: &str) -> Result<Option<lk::EgressInfo>, Refusal> {
+    Ok(rooms.recordings(&EgressFilter { id: id.to_owned(), ..EgressFilter::default() }).await?.pop())
 }

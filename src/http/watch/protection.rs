@@ -101,14 +101,14 @@ fn redirect(state: &HttpState, path: &str) -> Response {
 
 /// Records on all nodes that a ticket is used. Returns false if it was used before.
 async fn use_up(state: &HttpState, ticket_id: &str) -> Result<bool, Refusal> {
-    let rooms = &state.services()?.rooms;
+    let rooms = state.rooms()?;
     let name = RoomName::from(format!("{USED} {ticket_id}"));
-    rooms.complete_revocations().await?;
-    if rooms.is_link_withdrawn(&name, USED, i64::MAX) {
+    rooms.revocations().complete().await?;
+    if rooms.revocations().withdraws(&name, USED, i64::MAX) {
         return Ok(false);
     }
 
     // The margin is for nodes whose clock is slow.
-    rooms.withdraw_links(Revocation::of_link(&name, USED, clock::now_s() + 2 * TICKET_S)).await?;
+    rooms.revocations().withdraw(Revocation::of_link(&name, USED, clock::now_s() + 2 * TICKET_S)).await?;
     Ok(true)
 }

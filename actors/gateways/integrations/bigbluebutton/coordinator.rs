@@ -83,7 +83,7 @@ impl BigBlueButton {
 
             // The meetings of one course have one coordinator. Each task ends by itself when it is replaced.
             let listed = due.iter().map(|(_, key)| Job::new(key, Owner::FirstInRank));
-            let effects = jobs.update(&self.rooms.context().reach.get(), listed);
+            let effects = jobs.update(&self.rooms.node().reach.get(), listed);
             let own: BTreeSet<String> = effects.into_iter().filter_map(Effect::started).collect();
             for (id, _) in due.into_iter().filter(|(_, key)| own.contains(key)) {
                 running.insert(id.clone(), tasks.spawn(Arc::clone(&self).coordinate(id)));
@@ -175,7 +175,7 @@ impl BigBlueButton {
         for event in events {
             all.extend(hooks.iter().filter_map(|hook| event.for_hook(meeting, hook, secret)));
         }
-        self.rooms.context().webhooks.send_callbacks(all).await;
+        self.rooms.webhooks().send_callbacks(all).await;
 
         Ok(())
     }

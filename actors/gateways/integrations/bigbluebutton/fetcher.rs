@@ -71,7 +71,7 @@ impl BigBlueButton {
     }
 
     async fn place_order(&self, order: Order) {
-        let rank = self.rooms.context().reach.get().rank(&MEETINGS, &order.source());
+        let rank = self.rooms.node().reach.get().rank(&MEETINGS, &order.source());
         for node in rank {
             if !self.refuses_order(&node, &order).await {
                 return;

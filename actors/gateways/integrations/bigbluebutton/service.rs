@@ -99,7 +99,7 @@ pub struct BigBlueButton {
 impl BigBlueButton {
     /// Starts the service, which runs for as long as its tasks.
     pub fn start(rooms: Rooms, options: Options, routes: &mut Routes, tasks: &mut JoinSet<()>) -> Arc<Self> {
-        let registry = Registry::new(Arc::clone(&rooms.context().cluster), &rooms.context().storage);
+        let registry = Registry::new(Arc::clone(&rooms.node().cluster), rooms.storage());
         let service = Arc::new(Self {
             registry,
             rooms,
@@ -126,13 +126,13 @@ impl BigBlueButton {
 
     /// The node that decides about the meetings with a key.
     pub(super) fn coordinator(&self, key: &str) -> MemberId {
-        let context = self.rooms.context();
-        context.reach.get().first(&MEETINGS, key).unwrap_or_else(|| context.me.clone())
+        let node = self.rooms.node();
+        node.reach.get().first(&MEETINGS, key).unwrap_or_else(|| node.me.clone())
     }
 
     /// Whether this node may be on the smaller side of a partition.
     pub(super) fn may_be_cut_off(&self) -> bool {
-        self.rooms.context().reach.get().in_doubt_since().is_some()
+        self.rooms.node().reach.get().in_doubt_since().is_some()
     }
 
     /// The protection with which a recording is first listed. Any call of `updateRecordings` has a later version.
@@ -141,7 +141,7 @@ impl BigBlueButton {
     }
 
     pub(super) fn coordinates(&self, meeting: &Meeting) -> bool {
-        self.coordinator(meeting.key()) == self.rooms.context().me
+        self.coordinator(meeting.key()) == self.rooms.node().me
     }
 
     pub(super) fn get(&self, id: &str) -> Option<Meeting> {
@@ -204,7 +204,7 @@ impl BigBlueButton {
     }
 
     async fn send(&self, node: &MemberId, call: Call) -> Result<Option<Meeting>, CallError> {
-        call_any_node(&*self.rooms.context().cluster, self, node, call, CALL_TIMEOUT).await
+        call_any_node(&*self.rooms.node().cluster, self, node, call, CALL_TIMEOUT).await
     }
 
     fn decide(&self, question: &Question) -> Option<Meeting> {

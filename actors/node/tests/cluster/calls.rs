@@ -104,7 +104,7 @@ async fn validate_has_the_refusal_of_the_join() {
     let (name, _keeper) = cluster.room_at(1).await;
     let rooms = &cluster.nodes[0].rooms;
     assert_eq!(rooms.validate(&resuming_join(&name, "bob", "PA_unknown")).await, Ok(()), "a resume gets a WebSocket");
-    cluster.nodes.iter().for_each(|node| node.rooms.context().cluster.set_roles(BTreeSet::new()));
+    cluster.nodes.iter().for_each(|node| node.rooms.node.cluster.set_roles(BTreeSet::new()));
     for room in [name.as_str(), "new room"] {
         let refusal = rooms.join(v1_join(room, "bob")).await.expect_err("a refusal");
         assert_eq!(rooms.validate(&v1_join(room, "bob")).await, Err(refusal));

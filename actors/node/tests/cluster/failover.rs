@@ -149,7 +149,7 @@ async fn participants_keep_their_sids_when_a_room_moves_repeatedly() {
 }
 
 fn rooms_of_all(cluster: &Cluster) -> usize {
-    cluster.nodes.iter().map(|node| node.rooms.context().rooms.len()).sum()
+    cluster.nodes.iter().map(|node| node.rooms.local().rooms().len()).sum()
 }
 
 #[tokio::test(start_paused = true)]

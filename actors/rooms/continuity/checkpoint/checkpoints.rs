@@ -18,7 +18,7 @@ pub(crate) struct StoredCheckpoint {
 
 /// The checkpoints that this node stores, and its decisions as witness.
 #[derive(Debug, Default)]
-pub struct Checkpoints {
+pub(crate) struct Checkpoints {
     pub(crate) store: Mutex<CheckpointStore<StoredCheckpoint>>,
     pub(crate) witness: Mutex<Witness>,
 }

@@ -6,7 +6,7 @@ use crate::continuity::checkpoint;
 use crate::continuity::checkpoint::serve::Claim;
 use crate::continuity::checkpoint::wire::{Cast, SessionCheckpoint};
 use crate::continuity::migration::migrate_out::PACK_TIMEOUT;
-use crate::node_context::NodeContext;
+use crate::local_rooms::LocalRooms;
 use crate::participant::message::ParticipantMessage;
 use crate::room::message::{CheckpointStep, RoomMessage};
 use crate::room::state::RunningRoom;
@@ -44,7 +44,7 @@ impl Connections {
     }
 }
 
-impl NodeContext {
+impl LocalRooms {
     /// Has the clients of all rooms resume, because other nodes may have taken over their connections.
     pub fn replace_all_connections(&self) {
         for participant in &self.participants {

@@ -3,7 +3,7 @@
 use crate::continuity::checkpoint::checkpoints::StoredCheckpoint;
 use crate::continuity::checkpoint::wire::{CHECKPOINTS, Cast, Decide, DiscardTerm, SessionCheckpoint};
 use crate::continuity::migration::wire::TransferBatch;
-use crate::node_context::NodeContext;
+use crate::local_rooms::LocalRooms;
 use crate::room::message::{CheckpointStep, RoomMessage};
 use starling_cluster::View;
 use starling_cluster::member::{LinkState, MemberId};
@@ -26,7 +26,7 @@ pub(crate) const REVOKE_TIMEOUT: Duration = Duration::from_millis(500);
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Makes this node a standby and a witness.
-pub(crate) fn register(context: &Arc<NodeContext>, routes: &mut Routes) {
+pub(crate) fn register(context: &Arc<LocalRooms>, routes: &mut Routes) {
     routes.add::<DiscardTerm>(context);
     routes.add::<Decide>(context);
 
@@ -37,13 +37,13 @@ pub(crate) fn register(context: &Arc<NodeContext>, routes: &mut Routes) {
 }
 
 /// Handles a change of the cluster: checkpoints of a host that is gone are deleted after a while.
-fn view_changed(context: &Arc<NodeContext>, view: &View) {
+fn view_changed(context: &Arc<LocalRooms>, view: &View) {
     if let Some(wait) = context.checkpoints.store().view_changed(view, clock::now()) {
         sweep_after(context, wait);
     }
 }
 
-fn sweep_after(context: &Arc<NodeContext>, wait: Duration) {
+fn sweep_after(context: &Arc<LocalRooms>, wait: Duration) {
     let context = Arc::clone(context);
     tokio::spawn(async move {
         tokio::time::sleep(wait).await;
@@ -52,7 +52,7 @@ fn sweep_after(context: &Arc<NodeContext>, wait: Duration) {
 }
 
 /// Handles messages without a reply.
-fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
+fn receive(context: &LocalRooms, from: &MemberId, body: &[u8]) {
     match decode::<Cast>(body) {
         Ok(Cast::Store { room, term, sid, serial, checkpoint, ice }) => {
             let number = term.number;
@@ -105,13 +105,13 @@ fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
     }
 }
 
-impl Handler<DiscardTerm> for NodeContext {
+impl Handler<DiscardTerm> for LocalRooms {
     async fn handle(&self, from: &MemberId, DiscardTerm { room, term }: DiscardTerm) -> Result<bool, CallRejection> {
         Ok(self.checkpoints.change(|store| store.discard_term(from, &room, term, clock::now())))
     }
 }
 
-impl Handler<Decide> for NodeContext {
+impl Handler<Decide> for LocalRooms {
     async fn handle(
         &self,
         from: &MemberId,
@@ -126,14 +126,14 @@ impl Handler<Decide> for NodeContext {
 }
 
 /// Sends a message to a standby or host. Returns its size.
-pub(crate) fn send(context: &NodeContext, to: &MemberId, cast: &Cast) -> Result<usize, ()> {
+pub(crate) fn send(context: &LocalRooms, to: &MemberId, cast: &Cast) -> Result<usize, ()> {
     let body = encode(cast).map_err(|error| tracing::debug!(%error, "session checkpoint not sent"))?;
     let bytes = body.len();
     context.cluster.cast(to, CHECKPOINTS.topic, Urgency::Needed, body).map(|()| bytes).map_err(drop)
 }
 
 /// Ends a fencing term of this host: the standby deletes its checkpoints, or else the witness decides.
-pub(crate) async fn revoke(context: &NodeContext, room: RoomName, term: &FencingTerm) -> RevokeOutcome {
+pub(crate) async fn revoke(context: &LocalRooms, room: RoomName, term: &FencingTerm) -> RevokeOutcome {
     let host = context.me.clone();
     let number = term.number;
     if ask(context, &term.standby, &DiscardTerm { room, term: number }, REVOKE_TIMEOUT).await == Some(true) {
@@ -159,7 +159,7 @@ pub(crate) enum Claim {
 
 /// Returns the connections of a room's previous host, if this node has checkpoints and the witness agrees.
 pub(crate) async fn claim(
-    context: &Arc<NodeContext>,
+    context: &Arc<LocalRooms>,
     room: &RoomName,
     claim: Claim,
 ) -> Option<(MemberId, TransferBatch)> {
@@ -208,7 +208,7 @@ pub(crate) async fn claim(
 }
 
 /// `within` does not include the round trip.
-async fn ask<R: Request>(context: &NodeContext, of: &MemberId, request: &R, within: Duration) -> Option<R::Answer> {
+async fn ask<R: Request>(context: &LocalRooms, of: &MemberId, request: &R, within: Duration) -> Option<R::Answer> {
     let within = within + context.cluster.view().borrow().round_trip(of);
     call_node(&*context.cluster, of, request, within).await.ok()
 }

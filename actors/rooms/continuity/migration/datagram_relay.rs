@@ -2,7 +2,7 @@
 //! target and the target's datagrams to the client, unread and still encrypted.
 
 use crate::continuity::migration::wire::{Cast, Datagram, MIGRATION};
-use crate::node_context::NodeContext;
+use crate::local_rooms::LocalRooms;
 use crate::participant::message::ParticipantMessage;
 use bytes::Bytes;
 use dashmap::DashMap;
@@ -78,7 +78,7 @@ impl DatagramRelays {
     }
 
     /// Closes the connections of these sessions. Returns whether there were any.
-    pub fn close_lasting(&self, context: &NodeContext) -> bool {
+    pub fn close_lasting(&self, context: &LocalRooms) -> bool {
         let closed = self
             .lasting
             .iter()
@@ -103,7 +103,7 @@ impl DatagramRelays {
 
     /// Called after the peer's import was sent to its worker: delivers the datagrams that arrived early, and later ones
     /// directly.
-    pub fn peer_imported(&self, context: &NodeContext, from: &MemberId, theirs: PeerId, ours: PeerId, worker: usize) {
+    pub fn peer_imported(&self, context: &LocalRooms, from: &MemberId, theirs: PeerId, ours: PeerId, worker: usize) {
         let key = (from.clone(), theirs);
         let mut arrived = self.arrived();
         for (at, of, remote, datagram) in std::mem::take(&mut arrived.early) {
@@ -123,7 +123,7 @@ impl DatagramRelays {
     }
 
     /// Handles datagrams from the other end of a relay.
-    pub fn receive(&self, context: &NodeContext, from: &MemberId, cast: Cast) {
+    pub fn receive(&self, context: &LocalRooms, from: &MemberId, cast: Cast) {
         let mut batches = WorkerBatches::default();
         match cast {
             Cast::FromClients(datagrams) => {
@@ -181,7 +181,7 @@ impl WorkerBatches {
 }
 
 /// An overloaded worker loses the datagram, as a network would; `send` counts the refusal.
-fn deliver(context: &NodeContext, peer: PeerId, worker: usize, remote: SocketAddr, datagram: Bytes) {
+fn deliver(context: &LocalRooms, peer: PeerId, worker: usize, remote: SocketAddr, datagram: Bytes) {
     let connection = ConnectionId::relayed(peer);
     let datagrams = vec![datagram];
     let _ = context.send(worker, MediaCommand::ReceiveRelayed { connection, remote, datagrams });
@@ -199,7 +199,7 @@ impl ArrivedPeers {
 }
 
 /// Source: forwards datagrams that still arrive for these peers to `to`, until none arrives for a while.
-pub(crate) fn relay_to(context: &Arc<NodeContext>, to: &MemberId, peers: &[(PeerId, usize)], is_lasting: bool) {
+pub(crate) fn relay_to(context: &Arc<LocalRooms>, to: &MemberId, peers: &[(PeerId, usize)], is_lasting: bool) {
     let (queue, mut datagrams_in) = mpsc::channel::<LateDatagram>(WAITING_DATAGRAMS_MAX);
     for (peer, worker) in peers {
         context.datagram_relays.departed_peers.insert(*peer, (to.clone(), *worker));
@@ -271,7 +271,7 @@ impl ReturnPaths {
     }
 
     /// Sends the workers' datagrams for these clients to the source, until the workers close their ends.
-    pub(crate) fn start(mut self, context: &Arc<NodeContext>, from: &MemberId) {
+    pub(crate) fn start(mut self, context: &Arc<LocalRooms>, from: &MemberId) {
         let context = Arc::clone(context);
         let from = from.clone();
         tokio::spawn(async move {
@@ -321,7 +321,7 @@ impl ReturnPaths {
 }
 
 /// A full link window loses the datagrams, as a network would.
-fn cast(context: &NodeContext, to: &MemberId, cast: &Cast) -> Result<(), CastError> {
+fn cast(context: &LocalRooms, to: &MemberId, cast: &Cast) -> Result<(), CastError> {
     let Ok(body) = encode(cast) else { return Ok(()) };
     let sent = context.cluster.cast(to, MIGRATION.topic, Urgency::Needed, body);
     if sent.is_err() {

@@ -3,7 +3,7 @@
 use crate::continuity::migration::wire::{
     AWAIT_ROOM_TIMEOUT, AwaitRoom, Cast, FindSuccessors, ImportSessions, MIGRATION, TRANSFER_TIMEOUT,
 };
-use crate::node_context::NodeContext;
+use crate::local_rooms::LocalRooms;
 use crate::room::message::RoomMessage;
 use crate::session::Successor;
 use starling_cluster::member::MemberId;
@@ -17,7 +17,7 @@ use std::time::Duration;
 pub(crate) const AWAIT_ROOM_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Makes this node a target of migrations, and passes relayed datagrams on.
-pub(crate) fn register(context: &Arc<NodeContext>, routes: &mut Routes) {
+pub(crate) fn register(context: &Arc<LocalRooms>, routes: &mut Routes) {
     routes.add::<AwaitRoom>(context);
     routes.add::<ImportSessions>(context);
     routes.add::<FindSuccessors>(context);
@@ -30,7 +30,7 @@ pub(crate) fn register(context: &Arc<NodeContext>, routes: &mut Routes) {
 }
 
 /// Step 5: waits up to `AWAIT_ROOM_TIMEOUT` for the room to start here.
-impl Handler<AwaitRoom> for NodeContext {
+impl Handler<AwaitRoom> for LocalRooms {
     async fn handle(&self, _: &MemberId, AwaitRoom { room, .. }: AwaitRoom) -> Result<bool, CallRejection> {
         if !self.config.handover {
             return Ok(false);
@@ -47,7 +47,7 @@ impl Handler<AwaitRoom> for NodeContext {
     }
 }
 
-impl Handler<ImportSessions> for NodeContext {
+impl Handler<ImportSessions> for LocalRooms {
     async fn handle(&self, from: &MemberId, request: ImportSessions) -> Result<Option<Vec<String>>, CallRejection> {
         let Some(room) = self.served_room(&request.room) else { return Ok(None) };
         let message = |reply| RoomMessage::ImportSessions { from: from.clone(), batch: request.batch, reply };
@@ -55,7 +55,7 @@ impl Handler<ImportSessions> for NodeContext {
     }
 }
 
-impl Handler<FindSuccessors> for NodeContext {
+impl Handler<FindSuccessors> for LocalRooms {
     async fn handle(&self, _: &MemberId, request: FindSuccessors) -> Result<Vec<Successor>, CallRejection> {
         let Some(room) = self.served_room(&request.room) else { return Ok(Vec::new()) };
         let message = |reply| RoomMessage::Successors { sids: request.sids, reply };

@@ -3,7 +3,7 @@
 use crate::continuity::replication::message::MERGE_TIMEOUT;
 use crate::continuity::replication::send::merge_into;
 use crate::continuity::replication::wire::FetchReplica;
-use crate::node_context::NodeContext;
+use crate::local_rooms::LocalRooms;
 use crate::room::message::RoomMessage;
 use futures_util::future::join_all;
 use starling_cluster::View;
@@ -49,7 +49,7 @@ pub(crate) struct SearchResult {
 /// a partition an outdated node may report the loss. So the nodes that are most likely the standby are asked as well as
 /// `copy_at`, and the others only if none of these has a replica.
 pub(crate) async fn search(
-    context: &NodeContext,
+    context: &LocalRooms,
     room: &RoomName,
     copy_at: &MemberId,
     own: Option<Replica>,
@@ -96,7 +96,7 @@ pub(crate) async fn search(
 /// Asks nodes that appear after the start of a room for their replicas, and merges later ones into the room. Ends after
 /// [`LATE_REPLICA_SEARCH`], or with the room: `moved_to` then closes without a value.
 pub(crate) async fn merge_late_replicas(
-    context: Arc<NodeContext>,
+    context: Arc<LocalRooms>,
     room: RoomName,
     mut late: LateReplicas,
     moved_to: watch::Receiver<Option<MemberId>>,
@@ -129,7 +129,7 @@ pub(crate) async fn merge_late_replicas(
     let _ = timeout(LATE_REPLICA_SEARCH, search).await;
 }
 
-async fn merge_late(context: &NodeContext, room: &RoomName, (epoch, document): Replica, moved_to: Option<&MemberId>) {
+async fn merge_late(context: &LocalRooms, room: &RoomName, (epoch, document): Replica, moved_to: Option<&MemberId>) {
     tracing::info!(%room, %epoch, sessions = document.sessions.len(), "later replica found");
     let document = Box::new(document);
     let source = moved_to.map_or(MergeSource::FormerHost, |_| MergeSource::BeforeMove);
@@ -153,13 +153,13 @@ pub(crate) fn age((epoch, document): &Replica) -> (Epoch, u64) {
 
 /// Waits until a node has handled the request to drop its replica: the link keeps the order. A node that does not answer in time
 /// handles the request when it continues.
-pub(crate) async fn await_drop(context: &NodeContext, node: &MemberId, room: &RoomName) {
+pub(crate) async fn await_drop(context: &LocalRooms, node: &MemberId, room: &RoomName) {
     fetch(context, node, room, None, FETCH_TIMEOUT).await;
 }
 
 /// Fetches another node's replica of a room. Returns `None` if the node does not answer, and `Some(None)` if it has no replica.
 async fn fetch(
-    context: &NodeContext,
+    context: &LocalRooms,
     from: &MemberId,
     room: &RoomName,
     started: Option<&Epoch>,

@@ -2,7 +2,7 @@
 
 use crate::continuity::replication::message::{ReplicaStoreMessage, TakenReplica};
 use crate::continuity::replication::wire::REPLICATION;
-use crate::node_context::NodeContext;
+use crate::local_rooms::LocalRooms;
 use crate::placement::message::PlacementMessage;
 use crate::room::message::RoomMessage;
 use crate::session::Admission;
@@ -35,7 +35,7 @@ pub(crate) struct ReplicaStoreActor;
 /// Arguments of the replica store.
 #[derive(Debug)]
 pub(crate) struct ReplicaStoreArguments {
-    pub context: Arc<NodeContext>,
+    pub context: Arc<LocalRooms>,
     pub placement: ActorRef<PlacementMessage>,
 }
 
@@ -44,7 +44,7 @@ pub(crate) struct ReplicaStoreArguments {
 pub(crate) struct RunningReplicaStore {
     replicas: Replicas,
     early: EarlyMessages<(MemberId, Message)>,
-    context: Arc<NodeContext>,
+    context: Arc<LocalRooms>,
     placement: ActorRef<PlacementMessage>,
     receipts: Arc<AtomicUsize>,
     alarm: Alarm,

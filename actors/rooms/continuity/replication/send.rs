@@ -2,7 +2,7 @@
 
 use crate::continuity::replication::message::MERGE_TIMEOUT;
 use crate::continuity::replication::wire::{MergeDocument, REPLICATION};
-use crate::node_context::NodeContext;
+use crate::local_rooms::LocalRooms;
 use bytes::Bytes;
 use starling_cluster::limits::BODY_BYTES_MAX;
 use starling_cluster::member::MemberId;
@@ -15,7 +15,7 @@ use starling_runtime::encoding::{WireError, encode};
 use starling_runtime::node_calls::call_node;
 
 /// Sends a message of a room. Returns the failure that the room has to know.
-pub(crate) fn send_replication(context: &NodeContext, to: &MemberId, mut message: Message) -> Option<Failure> {
+pub(crate) fn send_replication(context: &LocalRooms, to: &MemberId, mut message: Message) -> Option<Failure> {
     let body = encode_within_limit(&mut message);
     let failure = match body.map(|body| context.cluster.cast(to, REPLICATION.topic, Urgency::Needed, body)) {
         Some(Ok(())) => return None,
@@ -58,7 +58,7 @@ fn encode_within_limit(message: &mut Message) -> Option<Bytes> {
 
 /// Sends this node's document of a room to `winner`, which merges it into its own. Returns whether it has, or `None` without an answer.
 pub(crate) async fn merge_into(
-    context: &NodeContext,
+    context: &LocalRooms,
     winner: &MemberId,
     room: RoomName,
     epoch: Epoch,

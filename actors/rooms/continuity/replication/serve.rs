@@ -3,7 +3,7 @@
 use crate::actors::RoomActors;
 use crate::continuity::replication::message::{MERGE_TIMEOUT, ReplicaStoreMessage};
 use crate::continuity::replication::wire::{FetchReplica, MergeDocument, REPLICATION, WAITING_MAX};
-use crate::node_context::NodeContext;
+use crate::local_rooms::LocalRooms;
 use crate::room::message::RoomMessage;
 use crate::session::Admission;
 use starling_cluster::member::MemberId;
@@ -34,7 +34,7 @@ impl Handler<FetchReplica> for RoomActors {
     }
 }
 
-impl Handler<MergeDocument> for NodeContext {
+impl Handler<MergeDocument> for LocalRooms {
     async fn handle(&self, _: &MemberId, request: MergeDocument) -> Result<bool, CallRejection> {
         let MergeDocument { room, document, source, .. } = request;
         let Some(room) = self.served_room(&room) else { return Ok(false) };

@@ -52,7 +52,7 @@ pub(super) async fn delete_recording(
 ) -> Result<Response, MeetingRefusal> {
     let info = own_recording(&state, &user, &id, OwnerAction::Delete).await?;
     require_finished(&info)?;
-    state.services()?.rooms.delete_recording(&id).await.map_err(Refusal::from)?;
+    state.rooms()?.egress().delete_recording(&id).await.map_err(Refusal::from)?;
     tracing::info!(recording = id, room = info.room_name, "recording deleted by its owner");
     audit.record(AuditAction::RecordingDeleted, RoomName::from_ref(&info.room_name), &id);
     Ok(json(StatusCode::OK, &json!({ "done": "deleted" })))
@@ -69,11 +69,11 @@ pub(crate) async fn erase(
     let empty_rooms = empty_rooms(state, meeting, &sessions).await?;
     sessions.iter().flat_map(|session| &session.egresses).try_for_each(require_finished)?;
 
-    let node = state.node()?;
-    let rooms = &state.services()?.rooms;
+    let node = state.rooms()?;
+    let rooms = state.rooms()?;
     for session in sessions {
         for info in &session.egresses {
-            match rooms.delete_recording(&info.egress_id).await {
+            match rooms.egress().delete_recording(&info.egress_id).await {
                 Ok(()) => {
                     audit.record(AuditAction::RecordingDeleted, RoomName::from_ref(&info.room_name), &info.egress_id)
                 }
@@ -95,7 +95,7 @@ pub(crate) async fn erase(
 
     // Otherwise the next participant would find the chat.
     for room in empty_rooms {
-        rooms.close_room(RoomName::from_ref(&room)).await.map_err(Refusal::from)?;
+        rooms.delete_room(RoomName::from_ref(&room)).await.map_err(Refusal::from)?;
     }
     Ok(subject)
 }
@@ -115,7 +115,7 @@ async fn empty_rooms(
     let rooms = || sessions.iter().flat_map(|session| &session.rooms);
     let numbers: BTreeSet<usize> = rooms().map(|(_, number)| *number).chain([0]).collect();
     let names = numbers.into_iter().map(|number| room_name(&meeting.room, number)).collect();
-    let mut open = state.services()?.rooms.list_rooms(names).await.map_err(Refusal::from)?;
+    let mut open = state.rooms()?.list_rooms(names).await.map_err(Refusal::from)?;
     open.retain(|room| rooms().any(|(sid, _)| *sid == room.sid));
     if open.iter().any(|room| room.num_participants > 0) {
         return Err(MeetingRefusal::Running);

@@ -55,7 +55,7 @@ pub(crate) struct Archive<'a> {
 
 impl<'a> Archive<'a> {
     pub(crate) async fn open(state: &'a HttpState) -> Result<Self, Refusal> {
-        let node = state.node()?;
+        let node = state.rooms()?;
         let recent = node.recordings(&EgressFilter { skips_archive: true, ..EgressFilter::default() }).await?;
         Ok(Self { objects: node.objects(), recent })
     }
