@@ -3,7 +3,7 @@
 use super::archive::{Counts, Item, Reader, damaged, invalid};
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use starling_erasure::Eraser;
 use starling_objects::{Entry, Objects, PutError};
 use starling_protocol::keys::KeyRing;
@@ -12,18 +12,18 @@ use std::io;
 use utoipa::ToSchema;
 
 /// The result of a restore.
-#[derive(Debug, Default, Serialize, ToSchema)]
-pub(crate) struct Restored {
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Restored {
     /// The objects of the backup that the cluster has now.
-    counts: Counts,
+    pub counts: Counts,
     /// Objects that stay deleted.
-    deleted: usize,
+    pub deleted: usize,
     /// Objects that are left out, because this cluster's retention has passed.
-    expired: usize,
+    pub expired: usize,
     /// Ids of the objects that the backup lacks, or that do not match their checksums.
-    missing: Vec<String>,
+    pub missing: Vec<String>,
     /// API keys of the old cluster that this one lacks. Their links do not work.
-    missing_keys: Vec<String>,
+    pub missing_keys: Vec<String>,
 }
 
 pub(crate) async fn import(

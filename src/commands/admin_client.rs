@@ -6,6 +6,7 @@ use axum::body::{Body, to_bytes};
 use axum::http::{Response, header};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::{Url, redirect};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use starling::config::AdminRole;
 use starling_http_client::{RootsError, http_client, root_certificates};
@@ -42,7 +43,7 @@ pub(crate) enum AdminError {
     Http { url: String, source: reqwest::Error },
     #[error("{url} answered {status}: {text}{}", secret_hint(text))]
     Status { url: String, status: u16, text: String },
-    #[error("the answer of {url} is not JSON")]
+    #[error("the answer of {url} is not that of Starling's admin API")]
     Json { url: String, source: serde_json::Error },
     #[error("cannot read the answer of {url}")]
     Body { url: String },
@@ -82,21 +83,21 @@ impl AdminClient {
     }
 
     /// Sends a `GET` request.
-    pub(crate) async fn get(&self, path: &str) -> Result<Value, AdminError> {
+    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, AdminError> {
         self.request(path, None).await
     }
 
     /// Sends a `POST` request with a JSON body.
-    pub(crate) async fn post(&self, path: &str, body: &Value) -> Result<Value, AdminError> {
+    pub(crate) async fn post<T: DeserializeOwned>(&self, path: &str, body: &Value) -> Result<T, AdminError> {
         self.request(path, Some(body.to_string())).await
     }
 
     /// Like [`Self::post`], without a time limit.
-    pub(crate) async fn post_patiently(&self, path: &str, body: &Value) -> Result<Value, AdminError> {
+    pub(crate) async fn post_patiently<T: DeserializeOwned>(&self, path: &str, body: &Value) -> Result<T, AdminError> {
         self.read_json(self.open(path, Some((JSON, body.to_string().into()))).await?).await
     }
 
-    async fn request(&self, path: &str, body: Option<String>) -> Result<Value, AdminError> {
+    async fn request<T: DeserializeOwned>(&self, path: &str, body: Option<String>) -> Result<T, AdminError> {
         let answer = async { self.read_json(self.open(path, body.map(|body| (JSON, body.into()))).await?).await };
         timeout(REQUEST_TIMEOUT, answer).await.map_err(|_| AdminError::Timeout { url: self.url.clone() })?
     }
@@ -142,7 +143,7 @@ impl AdminClient {
         Some(format!("{}{}{}", base.origin().ascii_serialization(), base.path().trim_end_matches('/'), path.join("/")))
     }
 
-    pub(crate) async fn read_json(&self, body: Body) -> Result<Value, AdminError> {
+    pub(crate) async fn read_json<T: DeserializeOwned>(&self, body: Body) -> Result<T, AdminError> {
         let body = to_bytes(body, ANSWER_BYTES_MAX).await.map_err(|_| AdminError::Body { url: self.url.clone() })?;
         serde_json::from_slice(&body).map_err(|source| AdminError::Json { url: self.url.clone(), source })
     }
@@ -184,7 +185,7 @@ mod tests {
     async fn invalid_url_is_named_in_the_error() {
         for url in ["ftp://x", "x", "http://"] {
             let client = AdminClient { url: url.to_owned(), signer: None, token: None };
-            let error = client.get("/").await.expect_err(url).to_string();
+            let error = client.get::<Value>("/").await.expect_err(url).to_string();
             assert!(error.starts_with(&format!("--url {url:?} is neither")), "{error}");
         }
     }

@@ -1,17 +1,19 @@
 //! `starling audit`: searches and exports the audit trail.
 
 use crate::commands::admin_client::encode_segment;
+use crate::commands::answer::Answer;
 use crate::commands::error::AnyError;
 use crate::commands::list_flags::{all_pages, parse_time, utc};
 use crate::commands::operator_cli::ApiFlags;
 use crate::commands::output::{print, println};
 use crate::commands::spreadsheet::spreadsheet;
-use crate::commands::status::{table, text};
+use crate::commands::table::{table, text};
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::json;
+use starling::http::admin_api::AuditEntryBody;
 use std::num::NonZeroUsize;
 
-/// Fields of an entry that are texts, in the order of the columns.
+/// The heads of the columns of [`texts`].
 const TEXTS: [&str; 6] = ["actor", "action", "room", "object", "detail", "address"];
 
 #[derive(Args)]
@@ -78,18 +80,22 @@ pub(crate) fn run(arguments: &AuditFlags, now_s: fn() -> i64) -> Result<(), AnyE
     Ok(())
 }
 
-fn table_row(entry: &Value) -> Vec<String> {
-    let mut row = vec![utc(&entry["time_ms"])];
-    row.extend(TEXTS.map(|field| text(&entry[field])));
-    row.push(text(&entry["count"]));
+fn texts(entry: &AuditEntryBody) -> [&String; 6] {
+    [&entry.actor, &entry.action, &entry.room, &entry.object, &entry.detail, &entry.address]
+}
+
+fn table_row(entry: &Answer<AuditEntryBody>) -> Vec<String> {
+    let mut row = vec![utc(entry.time_ms)];
+    row.extend(texts(entry).map(text));
+    row.push(entry.count.to_string());
     row
 }
 
-fn csv_row(entry: &Value) -> Vec<String> {
-    let mut row = vec![utc(&entry["time_ms"])];
-    row.extend(TEXTS.map(|field| entry[field].as_str().unwrap_or_default().to_owned()));
-    row.push(text(&entry["count"]));
-    row.push(utc(&entry["last_ms"]));
+fn csv_row(entry: &Answer<AuditEntryBody>) -> Vec<String> {
+    let mut row = vec![utc(entry.time_ms)];
+    row.extend(texts(entry).map(String::clone));
+    row.push(entry.count.to_string());
+    row.push(utc(entry.last_ms));
     row
 }
 

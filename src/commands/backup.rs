@@ -1,16 +1,19 @@
 //! `starling backup` and `starling restore`.
 
 use crate::commands::admin_client::{AdminClient, AdminError};
+use crate::commands::answer::Answer;
 use crate::commands::operate::{print_answer, run};
 use crate::commands::operator_cli::ApiFlags;
 use crate::commands::output::report;
-use crate::commands::status::{list, text};
+use crate::commands::table::listed;
 use bytes::{Bytes, BytesMut};
 use clap::Args;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
+use serde::Serialize;
 use serde_json::{Value, json};
-use starling::backup::archive::{Ending, Item, Reader};
+use starling::backup::archive::{Counts, Ending, Item, Reader};
+use starling::http::admin_api::Restored;
 use starling_runtime::clock;
 use std::fs::File;
 use std::io::{self, IsTerminal, Write};
@@ -52,31 +55,30 @@ pub(crate) fn backup(BackupFile { file, flags }: &BackupFile, now_s: fn() -> i64
     File::open(std::path::absolute(&file)?.with_file_name("."))?.sync_all()?;
 
     let answer = json!({ "file": file.to_string_lossy(), "counts": ending.counts, "missing": ending.missing, "unfinished": ending.unfinished });
-    let unfinished = note("Recordings that have no file yet are left out", &answer["unfinished"]);
-    print_answer(flags, &answer, &format!("{} has {}.{unfinished}", file.display(), contents(&answer)));
-    refuse_missing(&answer)
+    let unfinished = note("Recordings that have no file yet are left out", &ending.unfinished);
+    print_answer(flags, &answer, &format!("{} has {}.{unfinished}", file.display(), contents(ending.counts)));
+    refuse_missing(&ending.missing)
 }
 
 /// The whole file is verified first, so that a damaged one changes nothing.
 pub(crate) fn restore(BackupFile { file, flags }: &BackupFile, now_s: fn() -> i64) -> Result<(), AnyError> {
-    let answer = run(flags, now_s, async |client| {
-        client.get("/admin/api/v1/storage").await?;
+    let answer: Answer<Restored> = run(flags, now_s, async |client| {
+        client.get::<Value>("/admin/api/v1/storage").await?;
         verify(read(file, "verified")?, |_| ()).await.map_err(at(file))?;
         let archive = reqwest::Body::wrap_stream(read(file, "restored")?);
         let answer = client.open("/admin/api/v1/restore", Some(("application/x-tar", archive))).await;
         client.read_json(answer.inspect_err(|_| report("the restore may be partial, and can be repeated"))?).await
     })?;
 
-    let skipped = [("deleted", "they were deleted since"), ("expired", "this cluster's retention has passed")];
-    let skipped = skipped
-        .iter()
-        .filter(|(field, _)| answer[field] != 0)
-        .map(|(field, why)| format!("\nLeft out because {why}: {}", answer[field]));
+    let skipped =
+        [(answer.deleted, "they were deleted since"), (answer.expired, "this cluster's retention has passed")];
+    let skipped =
+        skipped.iter().filter(|(count, _)| *count > 0).map(|(count, why)| format!("\nLeft out because {why}: {count}"));
     let notes = skipped.collect::<String>()
-        + &note("Links work again once the nodes have these API keys", &answer["missing_keys"]);
-    print_answer(flags, &answer, &format!("Restored {}.{notes}", contents(&answer)));
+        + &note("Links work again once the nodes have these API keys", &answer.missing_keys);
+    print_answer(flags, &answer, &format!("Restored {}.{notes}", contents(answer.counts)));
 
-    refuse_missing(&answer)
+    refuse_missing(&answer.missing)
 }
 
 async fn download(client: &AdminClient, mut output: &File, name: &Path) -> Result<Ending, AdminError> {
@@ -130,24 +132,20 @@ fn read(path: &Path, verb: &'static str) -> io::Result<BoxStream<'static, io::Re
     Ok(parts.boxed())
 }
 
-fn contents(answer: &Value) -> String {
-    let counted = [("recordings", "recording"), ("files", "chat file"), ("reports", "report")].map(|(field, noun)| {
-        format!("{} {noun}{}", answer["counts"][field], if answer["counts"][field] == 1 { "" } else { "s" })
-    });
+fn contents(counts: Counts) -> String {
+    let counted = [(counts.recordings, "recording"), (counts.files, "chat file"), (counts.reports, "report")]
+        .map(|(count, noun)| format!("{count} {noun}{}", if count == 1 { "" } else { "s" }));
     let tables = "all stored meetings, withdrawn links, ingresses, SIP trunks and rules, and the audit trail";
     format!("{}, and {tables}", counted.join(", "))
 }
 
-fn note(head: &str, items: &Value) -> String {
-    if list(items).is_empty() {
-        String::new()
-    } else {
-        format!("\n{head}: {}", Vec::from_iter(list(items).iter().map(text)).join(", "))
-    }
+fn note(head: &str, items: impl IntoIterator<Item = impl Serialize>) -> String {
+    let items = listed(items);
+    if items.is_empty() { String::new() } else { format!("\n{head}: {items}") }
 }
 
-fn refuse_missing(answer: &Value) -> Result<(), AnyError> {
-    let missing = note("the backup lacks objects of which no good copy was found", &answer["missing"]);
+fn refuse_missing(missing: &[String]) -> Result<(), AnyError> {
+    let missing = note("the backup lacks objects of which no good copy was found", missing);
     if missing.is_empty() { Ok(()) } else { Err(missing.trim().into()) }
 }
 

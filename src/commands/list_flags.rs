@@ -1,13 +1,15 @@
 //! The filter of the commands that list recordings, reports and chat files, and the reading of all pages of a list.
 
 use crate::commands::admin_client::encode_segment;
+use crate::commands::answer::{Answer, Page};
 use crate::commands::operate::print_answer;
 use crate::commands::operator_cli::ApiFlags;
 use crate::commands::query::get;
-use crate::commands::status::{list, table};
+use crate::commands::table::table;
 use clap::Args;
 use jiff::Timestamp;
-use serde_json::{Value, json};
+use serde::de::DeserializeOwned;
+use serde_json::json;
 use starling::config::duration::from_flag;
 use starling_runtime::clock::{calendar, millis};
 
@@ -38,12 +40,12 @@ pub(crate) struct ListFlags {
 
 impl ListFlags {
     /// Prints the matching items of the list with this name.
-    pub(crate) fn print(
+    pub(crate) fn print<T: DeserializeOwned>(
         &self,
         now_s: fn() -> i64,
         name: &str,
         heads: &[&str],
-        row: fn(&Value) -> Vec<String>,
+        row: fn(&T) -> Vec<String>,
     ) -> Result<(), AnyError> {
         let [since, before] = [self.since, self.before].map(|time| time.map(|ms| ms.to_string()));
         let fields = [
@@ -59,29 +61,33 @@ impl ListFlags {
             .filter_map(|(name, value)| Some(format!("&{name}={}", encode_segment(value.as_ref()?))))
             .collect();
         let items = all_pages(&self.flags, now_s, name, &filter, self.limit.map_or(usize::MAX, usize::from))?;
-        print_answer(&self.flags, &json!({ name: items }), table(heads, items.iter().map(row).collect()).trim_end());
+        print_answer(
+            &self.flags,
+            &json!({ name: items }),
+            table(heads, items.iter().map(|item| row(item)).collect()).trim_end(),
+        );
 
         Ok(())
     }
 }
 
 /// The first `limit` items of a list. Each parameter of `filter` begins with `&`.
-pub(crate) fn all_pages(
+pub(crate) fn all_pages<T: DeserializeOwned>(
     flags: &ApiFlags,
     now_s: fn() -> i64,
     name: &str,
     filter: &str,
     limit: usize,
-) -> Result<Vec<Value>, AnyError> {
+) -> Result<Vec<Answer<T>>, AnyError> {
     let mut items = Vec::new();
     let mut next = Some(String::new());
     while let Some(after) = next
         && items.len() < limit
     {
-        let page =
+        let page: Page<Answer<T>> =
             get(flags, now_s, &format!("/admin/api/v1/{name}?limit={}&after={after}{filter}", limit.min(1_000)))?;
-        items.extend_from_slice(list(&page[name]));
-        next = page["next"].as_str().map(encode_segment);
+        items.extend(page.items);
+        next = page.next.as_deref().map(encode_segment);
     }
 
     items.truncate(limit);
@@ -104,7 +110,7 @@ pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
 }
 
 /// The text of a time in milliseconds since the epoch.
-pub(crate) fn utc(ms: &Value) -> String {
-    let at = ms.as_i64().and_then(|ms| Timestamp::from_second(ms / 1_000).ok());
+pub(crate) fn utc(ms: i64) -> String {
+    let at = Timestamp::from_second(ms / 1_000).ok();
     at.map_or_else(|| "-".into(), |at| at.to_string())
 }

@@ -1,14 +1,16 @@
 //! `starling meeting`: stored meetings and their links.
 
 use crate::commands::admin_client::encode_segment;
+use crate::commands::answer::Answer;
 use crate::commands::list_flags::all_pages;
 use crate::commands::operate::{print_answer, run as request};
 use crate::commands::operator_cli::ApiFlags;
-use crate::commands::status::{table, text};
+use crate::commands::table::{cells, table, text};
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use starling::config::duration::from_flag;
+use starling::http::admin_api::{CreatedLink, MeetingBody};
 use starling_meeting::Lock;
 use starling_runtime::clock::millis;
 use std::time::Duration;
@@ -117,8 +119,9 @@ pub(crate) fn run(command: &MeetingCommand, now_s: fn() -> i64) -> Result<(), An
         MeetingCommand::Link { meeting, role, expires, settings, flags } => {
             let mut body = json!({ "room": meeting.name(), "role": role, "expires_s": expires.as_secs() });
             settings.fields().for_each(|(name, value)| body[name] = value);
-            let made = request(flags, now_s, async |client| client.post("/meet/links", &body).await)?;
-            print_answer(flags, &made, &text(&made["url"]));
+            let made: Answer<CreatedLink> =
+                request(flags, now_s, async |client| client.post("/meet/links", &body).await)?;
+            print_answer(flags, &made, &text(&made.url));
         }
         MeetingCommand::Withdraw { meeting, link, flags } => {
             let room = meeting.name();
@@ -134,7 +137,7 @@ pub(crate) fn run(command: &MeetingCommand, now_s: fn() -> i64) -> Result<(), An
                 withdraw(&meeting.room)?;
             }
 
-            let done = withdraw(&room)?;
+            let done: Value = withdraw(&room)?;
             let what = if link.is_some() { "the link" } else { "all links" };
             print_answer(flags, &done, &format!("{what} to {room} can no longer be used"));
         }
@@ -147,7 +150,7 @@ pub(crate) fn run(command: &MeetingCommand, now_s: fn() -> i64) -> Result<(), An
         }
         MeetingCommand::Delete { room, flags } => {
             let path = format!("/admin/api/v1/meetings/{}/delete", encode_segment(room));
-            let done = request(flags, now_s, async |client| client.post(&path, &json!({})).await)?;
+            let done: Value = request(flags, now_s, async |client| client.post(&path, &json!({})).await)?;
             print_answer(flags, &done, &format!("meeting {room} is deleted, and its links can no longer be used"));
         }
     }
@@ -155,8 +158,8 @@ pub(crate) fn run(command: &MeetingCommand, now_s: fn() -> i64) -> Result<(), An
     Ok(())
 }
 
-fn row(meeting: &Value) -> Vec<String> {
-    let created = jiff::Timestamp::from_millisecond(meeting["created_ms"].as_i64().unwrap_or(0));
+fn row(meeting: &Answer<MeetingBody>) -> Vec<String> {
+    let created = jiff::Timestamp::from_millisecond(meeting.created_ms);
     let created = created.map(|at| at.strftime("%F").to_string()).unwrap_or_default();
-    vec![text(&meeting["room"]), created, text(&meeting["owner"]), text(&meeting["title"])]
+    cells![meeting.room, created, meeting.owner, meeting.title]
 }

@@ -1,10 +1,12 @@
 //! The commands of the binary, with their flags and their client of the admin API.
 
 mod admin_client;
+mod answer;
 mod audit;
 mod autoscale;
 mod backup;
 mod cli;
+mod cluster_tables;
 mod config;
 pub(crate) mod dispatch;
 mod error;
@@ -36,6 +38,7 @@ mod spreadsheet;
 mod status;
 mod storage_status;
 mod stream;
+mod table;
 mod telephone_status;
 mod token;
 mod user;

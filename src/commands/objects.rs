@@ -1,13 +1,15 @@
 //! `starling report`, `starling file` and `starling erase`.
 
 use crate::commands::admin_client::encode_segment;
+use crate::commands::answer::Answer;
 use crate::commands::list_flags::{ListFlags, utc};
 use crate::commands::operate::{post, print_answer, run};
 use crate::commands::operator_cli::ApiFlags;
-use crate::commands::query::get;
-use crate::commands::status::{list, table, text};
+use crate::commands::query::print;
+use crate::commands::table::{cells, listed, table, text};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde_json::json;
+use starling::http::admin_api::{AttendanceBody, ConnectionsBody, Erasure, FileBody, ReportBody, ReportSummary};
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -71,28 +73,20 @@ pub(crate) struct EraseFlags {
 
 pub(crate) fn report(command: &ReportCommand, now_s: fn() -> i64) -> Result<(), AnyError> {
     match command {
-        ReportCommand::List(flags) => {
-            flags.print(now_s, "reports", &["ID", "ROOM", "STARTED", "ENDED", "PEOPLE", "TITLE"], |it| {
-                vec![
-                    text(&it["sid"]),
-                    text(&it["room"]),
-                    utc(&it["started_ms"]),
-                    utc(&it["ended_ms"]),
-                    text(&it["people"]),
-                    text(&it["title"]),
-                ]
-            })
-        }
+        ReportCommand::List(flags) => flags.print(
+            now_s,
+            "reports",
+            &["ID", "ROOM", "STARTED", "ENDED", "PEOPLE", "TITLE"],
+            |it: &ReportSummary| cells![it.sid, it.room, utc(it.started_ms), utc(it.ended_ms), it.people, it.title],
+        ),
         ReportCommand::Show { report: OneObject { id, flags }, identity } => {
-            let rest =
-                identity.as_deref().map(|it| format!("/participants/{}", encode_segment(it))).unwrap_or_default();
-            let found = get(flags, now_s, &format!("/admin/api/v1/reports/{}{rest}", encode_segment(id)))?;
-            print_answer(
-                flags,
-                &found,
-                if identity.is_some() { connection(&found) } else { participants(&found) }.trim_end(),
-            );
-            Ok(())
+            let path = format!("/admin/api/v1/reports/{}", encode_segment(id));
+            match identity {
+                Some(identity) => {
+                    print(flags, now_s, &format!("{path}/participants/{}", encode_segment(identity)), connection)
+                }
+                None => print(flags, now_s, &path, participants),
+            }
         }
         ReportCommand::Delete(report) => delete("reports", report, now_s),
     }
@@ -101,15 +95,8 @@ pub(crate) fn report(command: &ReportCommand, now_s: fn() -> i64) -> Result<(), 
 pub(crate) fn file(command: &FileCommand, now_s: fn() -> i64) -> Result<(), AnyError> {
     match command {
         FileCommand::List(flags) => {
-            flags.print(now_s, "files", &["ID", "ROOM", "SENT", "SENDER", "BYTES", "NAME"], |it| {
-                vec![
-                    text(&it["id"]),
-                    text(&it["room"]),
-                    utc(&it["uploaded_ms"]),
-                    text(&it["sender"]),
-                    text(&it["bytes"]),
-                    text(&it["name"]),
-                ]
+            flags.print(now_s, "files", &["ID", "ROOM", "SENT", "SENDER", "BYTES", "NAME"], |it: &FileBody| {
+                cells![it.id, it.room, utc(it.uploaded_ms), it.sender, it.bytes, it.name]
             })
         }
         FileCommand::Delete(file) => delete("files", file, now_s),
@@ -122,11 +109,12 @@ pub(crate) fn erase(command: &EraseCommand, now_s: fn() -> i64) -> Result<(), An
         EraseCommand::Person { identity, options } => ("people", identity, options),
     };
     let path = format!("/admin/api/v1/{kind}/{}/erase", encode_segment(name));
-    let done = run(flags, now_s, async |client| client.post_patiently(&path, &json!({ "dry_run": dry_run })).await)?;
-    let remaining = format!("Not erased:{}", indented(list(&done["remaining"]).iter().map(text)));
+    let done: Answer<Erasure> =
+        run(flags, now_s, async |client| client.post_patiently(&path, &json!({ "dry_run": dry_run })).await)?;
+    let remaining = format!("Not erased:{}", indented(done.remaining.iter().map(text)));
 
     let erased = erased_items(&done);
-    if done["found"] == true {
+    if done.found {
         let head = if *dry_run { "Would erase" } else { "Erased" };
         print_answer(flags, &done, &format!("{head} {name} from:{}\n{remaining}", indented(erased)));
         return Ok(());
@@ -145,24 +133,23 @@ pub(crate) fn erase(command: &EraseCommand, now_s: fn() -> i64) -> Result<(), An
     Err(format!("nothing was erased: {reason}").into())
 }
 
-fn erased_items(done: &Value) -> Vec<String> {
-    let mut items: Vec<String> = list(&done["erased"]).iter().map(text).collect();
-    if done["stored_meeting"] == true {
+fn erased_items(done: &Erasure) -> Vec<String> {
+    let mut items: Vec<String> = done.erased.iter().map(text).collect();
+    if done.stored_meeting {
         items.push("the stored meeting, its links and its PIN".into());
     }
-    if done["application_meeting"] == true {
+    if done.application_meeting {
         items.push("the meetings of BigBlueButton's API".into());
     }
-    if let Some(count @ 1..) = done["webhooks"].as_u64() {
+    if let count @ 1.. = done.webhooks {
         items.push(format!("undelivered webhooks and callbacks: {count}"));
     }
-    if let Some(count @ 1..) = done["audit_entries"].as_u64() {
+    if let count @ 1.. = done.audit_entries {
         items.push(format!("entries of the audit trail: {count}"));
     }
 
-    let identities: Vec<String> = list(&done["identities"]).iter().map(text).collect();
-    if !items.is_empty() && !identities.is_empty() {
-        items.push(format!("with the identities {}", identities.join(", ")));
+    if !items.is_empty() && !done.identities.is_empty() {
+        items.push(format!("with the identities {}", listed(&done.identities)));
     }
     items
 }
@@ -172,41 +159,27 @@ fn indented(lines: impl IntoIterator<Item = String>) -> String {
 }
 
 fn delete(kind: &str, OneObject { id, flags }: &OneObject, now_s: fn() -> i64) -> Result<(), AnyError> {
-    post(flags, now_s, &format!("/admin/api/v1/{kind}/{}/delete", encode_segment(id)), |_| format!("{id} is deleted"))
+    post(flags, now_s, &format!("/admin/api/v1/{kind}/{}/delete", encode_segment(id)), &format!("{id} is deleted"))
 }
 
-fn participants(report: &Value) -> String {
-    let seconds = |ms: &Value| (ms.as_i64().unwrap_or(0) / 1_000).to_string();
-    let row = |it: &Value| {
-        vec![
-            text(&it["identity"]),
-            utc(&it["joined_ms"]),
-            seconds(&it["present_ms"]),
-            text(&it["sessions"]),
-            text(&it["name"]),
-        ]
-    };
-    table(&["IDENTITY", "JOINED", "SECONDS", "JOINS", "NAME"], list(&report["participants"]).iter().map(row).collect())
+fn participants(report: &ReportBody) -> String {
+    let row = |it: &AttendanceBody| cells![it.identity, utc(it.joined_ms), it.present_ms / 1_000, it.sessions, it.name];
+    table(&["IDENTITY", "JOINED", "SECONDS", "JOINS", "NAME"], report.participants.iter().map(row).collect())
 }
 
-fn connection(found: &Value) -> String {
-    if list(&found["samples"]).is_empty() {
-        return "The connection of this participant was not measured.".into();
+fn connection(found: &ConnectionsBody) -> String {
+    if found.samples.is_empty() {
+        return "The connection of this participant was not measured.\n".into();
     }
 
-    let clients: String = list(&found["clients"]).iter().map(|client| format!("client: {}\n", text(client))).collect();
-    let rows = |items: &Value, fields: &[&str]| {
-        list(items)
-            .iter()
-            .map(|it| [utc(&it["at_ms"])].into_iter().chain(fields.iter().map(|field| text(&it[field]))).collect())
-            .collect()
-    };
+    let clients: String = found.clients.iter().map(|client| format!("client: {}\n", text(client))).collect();
+    let events = found.events.iter().map(|event| cells![utc(event.at_ms), event.kind, event.detail]);
+    let events = table(&["TIME", "EVENT", "DETAIL"], events.collect());
 
-    let events = table(&["TIME", "EVENT", "DETAIL"], rows(&found["events"], &["kind", "detail"]));
+    let samples = found.samples.iter().map(|it| {
+        cells![utc(it.at_ms), it.loss_up_percent, it.loss_down_percent, it.round_trip_ms, it.up_kbps, it.down_kbps]
+    });
     let samples =
-        rows(&found["samples"], &["loss_up_percent", "loss_down_percent", "round_trip_ms", "up_kbps", "down_kbps"]);
-    format!(
-        "{clients}\n{events}\n{}",
-        table(&["TIME", "LOSS UP %", "LOSS DOWN %", "ROUND TRIP MS", "KBPS UP", "KBPS DOWN"], samples)
-    )
+        table(&["TIME", "LOSS UP %", "LOSS DOWN %", "ROUND TRIP MS", "KBPS UP", "KBPS DOWN"], samples.collect());
+    format!("{clients}\n{events}\n{samples}")
 }

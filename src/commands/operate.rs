@@ -1,13 +1,16 @@
 //! Commands that change the cluster: each one sends requests to the admin API of one node and prints the result.
 
 use crate::commands::admin_client::{AdminClient, AdminError, encode_segment};
+use crate::commands::answer::Answer;
 use crate::commands::operator_cli::{ApiFlags, NodeCommand, OneNode, ParticipantCommand, RoomCommand};
 use crate::commands::output::println;
 use crate::commands::query;
 use crate::commands::rebalance::rebalance;
-use crate::commands::status::{list, table, text};
+use crate::commands::table::{cells, listed, table, text};
+use serde::Serialize;
 use serde_json::{Value, json};
 use starling::config::AdminRole;
+use starling::http::admin_api::{DrainBody, ForgottenBody, MovedBody, PreviewBody, RolesBody};
 use std::time::Duration;
 
 /// Interval of the progress requests during a drain.
@@ -19,20 +22,17 @@ type AnyError = Box<dyn std::error::Error + Send + Sync>;
 pub(crate) fn node(command: &NodeCommand, now_s: fn() -> i64) -> Result<(), AnyError> {
     match command {
         NodeCommand::Drain { node, preview: true, flags, .. } => {
-            let planned = run(flags, now_s, async |client| client.get(&path(node, "drain/preview")).await)?;
+            let planned: Answer<PreviewBody> =
+                run(flags, now_s, async |client| client.get(&path(node, "drain/preview")).await)?;
             print_answer(flags, &planned, preview_table(&planned).trim_end());
-            if planned["fits"] == true {
-                Ok(())
-            } else {
-                Err("the other nodes have no capacity for some of the rooms".into())
-            }
+            if planned.fits { Ok(()) } else { Err("the other nodes have no capacity for some of the rooms".into()) }
         }
         NodeCommand::Drain { node, deadline, flags, .. } => {
             let body = deadline.map_or(json!({}), |deadline| json!({ "deadline_s": deadline.as_secs() }));
             let end = run(flags, now_s, async |client| drain(&client, node, &body, flags.json).await)?;
             let left = left(&end);
             if left.is_none() || flags.json {
-                print_answer(flags, &end, &format!("{} is drained", text(&end["node_id"])));
+                print_answer(flags, &end, &format!("{} is drained", text(&end.node_id)));
             }
             left.map_or(Ok(()), |left| Err(left.into()))
         }
@@ -41,24 +41,34 @@ pub(crate) fn node(command: &NodeCommand, now_s: fn() -> i64) -> Result<(), AnyE
             let roles: Vec<&str> =
                 roles.split(',').map(str::trim).filter(|role| !matches!(*role, "" | "none")).collect();
             let path = path(node, "roles");
-            let done = run(flags, now_s, async |client| client.post(&path, &json!({ "roles": roles })).await)?;
-            let names: Vec<String> = list(&done["roles"]).iter().map(text).collect();
-            let roles = if names.is_empty() { "none, it only serves WebSockets".into() } else { names.join(", ") };
+            let done: Answer<RolesBody> =
+                run(flags, now_s, async |client| client.post(&path, &json!({ "roles": roles })).await)?;
+            let roles =
+                if done.roles.is_empty() { "none, it only serves WebSockets".into() } else { listed(&done.roles) };
             print_answer(flags, &done, &format!("roles of {node}: {roles}"));
             Ok(())
         }
         NodeCommand::Actors { node, id, search, flags } => query::actors(node, id.as_deref(), search, flags, now_s),
-        NodeCommand::Undrain(OneNode { node, flags }) => post(flags, now_s, &path(node, "undrain"), |_| {
-            format!("{node} accepts rooms again, unless it is cordoned or out of service")
-        }),
+        NodeCommand::Undrain(OneNode { node, flags }) => post(
+            flags,
+            now_s,
+            &path(node, "undrain"),
+            &format!("{node} accepts rooms again, unless it is cordoned or out of service"),
+        ),
         NodeCommand::Cordon(OneNode { node, flags }) => {
-            post(flags, now_s, &path(node, "cordon"), |_| format!("{node} accepts no new rooms"))
+            post(flags, now_s, &path(node, "cordon"), &format!("{node} accepts no new rooms"))
         }
-        NodeCommand::Uncordon(OneNode { node, flags }) => post(flags, now_s, &path(node, "uncordon"), |_| {
-            format!("{node} accepts new rooms again, unless it is draining or out of service")
-        }),
+        NodeCommand::Uncordon(OneNode { node, flags }) => post(
+            flags,
+            now_s,
+            &path(node, "uncordon"),
+            &format!("{node} accepts new rooms again, unless it is draining or out of service"),
+        ),
         NodeCommand::Forget(OneNode { node, flags }) => {
-            post(flags, now_s, &path(node, "forget"), |forgotten| describe_forget(node, forgotten))
+            let path = path(node, "forget");
+            let done: Answer<ForgottenBody> = run(flags, now_s, async |client| client.post(&path, &json!({})).await)?;
+            print_answer(flags, &done, &describe_forget(node, &done));
+            Ok(())
         }
     }
 }
@@ -70,14 +80,15 @@ pub(crate) fn room(command: &RoomCommand, now_s: fn() -> i64) -> Result<(), AnyE
         RoomCommand::Show { room, flags } => query::room(room, flags, now_s),
         RoomCommand::Move { room, node, flags } => {
             let path = format!("/admin/api/v1/rooms/{}/move", encode_segment(room));
-            let moved = run(flags, now_s, async |client| client.post(&path, &json!({ "to": node })).await)?;
-            print_answer(flags, &moved, &format!("{} is on {}", text(&moved["room"]), text(&moved["host"])));
+            let moved: Answer<MovedBody> =
+                run(flags, now_s, async |client| client.post(&path, &json!({ "to": node })).await)?;
+            print_answer(flags, &moved, &format!("{} is on {}", text(&moved.room), text(&moved.host)));
             Ok(())
         }
         RoomCommand::Rebalance { preview, flags } => rebalance(*preview, flags, now_s),
         RoomCommand::Close { room, flags } => {
             let path = format!("/admin/api/v1/rooms/{}/close", encode_segment(room));
-            post(flags, now_s, &path, |_| format!("{room} is closed"))
+            post(flags, now_s, &path, &format!("{room} is closed"))
         }
     }
 }
@@ -90,27 +101,22 @@ pub(crate) fn participant(command: &ParticipantCommand, now_s: fn() -> i64) -> R
             let room = encode_segment(room);
             let participant = encode_segment(identity);
             let path = format!("/admin/api/v1/rooms/{room}/participants/{participant}/remove");
-            post(flags, now_s, &path, |_| format!("{identity} was removed"))
+            post(flags, now_s, &path, &format!("{identity} was removed"))
         }
     }
 }
 
-/// Sends a request with an empty body and prints the answer; `describe` converts the answer to a sentence.
-pub(crate) fn post(
-    flags: &ApiFlags,
-    now_s: fn() -> i64,
-    path: &str,
-    describe: impl Fn(&Value) -> String,
-) -> Result<(), AnyError> {
-    let done = run(flags, now_s, async |client| client.post(path, &json!({})).await)?;
-    print_answer(flags, &done, &describe(&done));
+/// Sends a request with an empty body and prints the answer, or the sentence for it.
+pub(crate) fn post(flags: &ApiFlags, now_s: fn() -> i64, path: &str, sentence: &str) -> Result<(), AnyError> {
+    let done: Value = run(flags, now_s, async |client| client.post(path, &json!({})).await)?;
+    print_answer(flags, &done, sentence);
     Ok(())
 }
 
 /// Prints an answer as JSON, or the sentence for it.
-pub(crate) fn print_answer(flags: &ApiFlags, answer: &Value, sentence: &str) {
+pub(crate) fn print_answer(flags: &ApiFlags, answer: &impl Serialize, sentence: &str) {
     if flags.json {
-        println!("{answer}");
+        println!("{}", json!(answer));
     } else {
         println!("{sentence}");
     }
@@ -128,14 +134,19 @@ pub(crate) fn run<T>(
 }
 
 /// Starts a drain and waits until it has ended; the node itself applies the deadline.
-async fn drain(client: &AdminClient, node: &str, body: &Value, is_quiet: bool) -> Result<Value, AdminError> {
-    let mut progress = client.post(&path(node, "drain"), body).await?;
+async fn drain(
+    client: &AdminClient,
+    node: &str,
+    body: &Value,
+    is_quiet: bool,
+) -> Result<Answer<DrainBody>, AdminError> {
+    let mut progress: Answer<DrainBody> = client.post(&path(node, "drain"), body).await?;
     let mut printed = None;
-    while progress["stage"] == "moving" {
-        if !is_quiet && printed.as_ref() != Some(&progress["rooms_left"]) {
-            let rooms = if progress["rooms_left"] == 1 { "room" } else { "rooms" };
-            println!("{} {rooms} left", text(&progress["rooms_left"]));
-            printed = Some(progress["rooms_left"].clone());
+    while progress.stage == "moving" {
+        if !is_quiet && printed != Some(progress.rooms_left) {
+            let rooms = if progress.rooms_left == 1 { "room" } else { "rooms" };
+            println!("{} {rooms} left", progress.rooms_left);
+            printed = Some(progress.rooms_left);
         }
         tokio::time::sleep(PROGRESS_INTERVAL).await;
         progress = client.get(&path(node, "drain")).await?;
@@ -148,31 +159,30 @@ fn path(node: &str, part: &str) -> String {
     format!("/admin/api/v1/nodes/{}/{part}", encode_segment(node))
 }
 
-fn describe_forget(node: &str, forgotten: &Value) -> String {
-    let missing: Vec<String> = list(&forgotten["missing"]).iter().map(text).collect();
-    if missing.is_empty() {
+fn describe_forget(node: &str, forgotten: &ForgottenBody) -> String {
+    if forgotten.missing.is_empty() {
         return format!("{node} was removed from the list of members");
     }
     format!(
         "{node} was removed from the list of members, but {} did not answer and may still list it",
-        missing.join(", ")
+        listed(&forgotten.missing)
     )
 }
 
 /// Error message with the rooms and the data that did not move, and the reasons; `None` after a complete drain.
-fn left(progress: &Value) -> Option<String> {
-    if progress["stage"] == "drained" || progress["stage"] == "away" {
+fn left(progress: &DrainBody) -> Option<String> {
+    if progress.stage == "drained" || progress.stage == "away" {
         return None;
     }
 
-    let rooms = list(&progress["rooms"]).iter();
-    let rooms = rooms.map(|left| format!("\n  {}: {}", text(&left["room"]), text(&left["why"])));
-    let count = text(&progress["rooms_left"]);
-    let stage = text(&progress["stage"]);
-    let rooms = (progress["rooms_left"] != 0)
+    let rooms = progress.rooms.iter();
+    let rooms = rooms.map(|left| format!("\n  {}: {}", text(&left.room), text(&left.why)));
+    let count = progress.rooms_left;
+    let stage = text(&progress.stage);
+    let rooms = (progress.rooms_left != 0)
         .then(|| format!("{count} rooms did not move (drain is {stage}):{}", rooms.collect::<String>()));
-    let data = progress["data_why"].as_str().map(|_| text(&progress["data_why"]));
-    let streams = progress["streams_left"].as_u64().filter(|count| *count > 0);
+    let data = progress.data_why.as_ref().map(text);
+    let streams = Some(progress.streams_left).filter(|count| *count > 0);
 
     let streams = streams.map(|count| {
         format!(
@@ -188,22 +198,24 @@ fn left(progress: &Value) -> Option<String> {
     })
 }
 
-fn preview_table(planned: &Value) -> String {
-    let rows = list(&planned["rooms"]).iter().map(|planned| {
-        vec![text(&planned["room"]), text(&planned["participants"]), text(&planned["to"]), text(&planned["why"])]
-    });
+fn preview_table(planned: &PreviewBody) -> String {
+    let rows = planned.rooms.iter().map(|planned| cells![planned.room, planned.participants, planned.to, planned.why]);
     table(&["ROOM", "PARTICIPANTS", "TO", "REASON"], rows.collect())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use starling::http::admin_api::LeftBody;
 
     #[test]
     fn rooms_that_did_not_move_are_listed_with_their_reason() {
-        let late = json!({"stage": "late", "rooms_left": 2, "rooms": [
-            {"room": "a", "participants": 1, "why": "full"}, {"room": "b", "participants": 0, "why": null}]});
+        let room =
+            |name: &str, why: Option<&str>| LeftBody { room: name.into(), participants: 1, why: why.map(String::from) };
+        let rooms = vec![room("a", Some("full")), room("b", None)];
+        let late = DrainBody { stage: "late".into(), rooms_left: 2, rooms, ..DrainBody::default() };
+
         assert_eq!(left(&late).as_deref(), Some("2 rooms did not move (drain is late):\n  a: full\n  b: -"));
-        assert_eq!(left(&json!({"stage": "drained", "rooms_left": 0, "rooms": []})), None);
+        assert_eq!(left(&DrainBody { stage: "drained".into(), ..DrainBody::default() }), None);
     }
 }

@@ -1,13 +1,18 @@
 //! Commands that only read: each one requests data from one node and prints it as a table or as JSON.
 
 use crate::commands::admin_client::{AdminClient, encode_segment};
+use crate::commands::answer::{Answer, Page};
+use crate::commands::cluster_tables::{members_table, rooms_table};
 use crate::commands::large_room_tables::parts_table;
 use crate::commands::operator_cli::{ApiFlags, Events};
 use crate::commands::output::{print, println};
-use crate::commands::status::{list, members_table, rooms_table, table, text};
-use serde_json::{Value, json};
+use crate::commands::table::{cells, table, text};
+use serde::de::DeserializeOwned;
+use serde_json::json;
 use starling::config::AdminRole;
+use starling::http::admin_api::{ActorsBody, EventBody, RoomBody, RoomsBody, StateBody};
 use std::collections::BTreeSet;
+use std::slice;
 use std::time::Duration;
 
 /// Interval of the requests with `--follow`.
@@ -33,30 +38,30 @@ pub(crate) fn actors(
     let path = format!("/admin/api/v1/nodes/{}/actors", encode_segment(node));
     match id {
         None => print(flags, now_s, &format!("{path}?search={}", encode_segment(search)), actors_table),
-        Some(id) => print(flags, now_s, &format!("{path}/{}", encode_segment(id)), |answer| {
-            format!("{}\n", serde_json::to_string_pretty(&answer["state"]).unwrap_or_default())
+        Some(id) => print(flags, now_s, &format!("{path}/{}", encode_segment(id)), |answer: &StateBody| {
+            format!("{}\n", serde_json::to_string_pretty(&answer.state).unwrap_or_default())
         }),
     }
 }
 
 pub(crate) fn rooms(flags: &ApiFlags, now_s: fn() -> i64) -> Result<(), AnyError> {
-    print(flags, now_s, "/admin/api/v1/rooms", rooms_table)
+    print(flags, now_s, "/admin/api/v1/rooms", |answer: &RoomsBody| rooms_table(&answer.rooms, &answer.missing))
 }
 
 /// Prints one room and its participants.
 pub(crate) fn room(room: &str, flags: &ApiFlags, now_s: fn() -> i64) -> Result<(), AnyError> {
     print(flags, now_s, &format!("/admin/api/v1/rooms/{}", encode_segment(room)), |answer| {
-        let rooms = json!({ "rooms": [answer] });
-        format!("{}\n{}{}", rooms_table(&rooms), parts_table(answer), participants_table(&rooms))
+        let rooms = slice::from_ref(answer);
+        format!("{}\n{}{}", rooms_table(rooms, &[]), parts_table(answer), participants_table(rooms))
     })
 }
 
 /// Prints the participants of one room, or of all rooms.
 pub(crate) fn participants(room: Option<&str>, flags: &ApiFlags, now_s: fn() -> i64) -> Result<(), AnyError> {
     match room {
-        None => print(flags, now_s, "/admin/api/v1/rooms", participants_table),
+        None => print(flags, now_s, "/admin/api/v1/rooms", |answer: &RoomsBody| participants_table(&answer.rooms)),
         Some(room) => print(flags, now_s, &format!("/admin/api/v1/rooms/{}", encode_segment(room)), |answer| {
-            participants_table(&json!({ "rooms": [answer] }))
+            participants_table(slice::from_ref(answer))
         }),
     }
 }
@@ -67,9 +72,11 @@ pub(crate) fn events(arguments: &Events, now_s: fn() -> i64) -> Result<(), AnyEr
     runtime()?.block_on(async {
         let mut followed = PrintedEvents::default();
         loop {
-            let answer = client.get(&events_path(arguments, followed.after_ms())).await?;
-            for event in followed.new_events(list(&answer["events"])) {
-                println!("{}", if arguments.flags.json { event.to_string() } else { event_line(event) });
+            let mut events: Page<Answer<EventBody>> = client.get(&events_path(arguments, followed.after_ms())).await?;
+            events.items.retain(|event| followed.insert(event));
+            followed.forget_old();
+            for event in &events.items {
+                println!("{}", if arguments.flags.json { event.json.to_string() } else { event_line(event) });
             }
             if !arguments.follow {
                 return Ok(());
@@ -94,21 +101,16 @@ impl PrintedEvents {
         self.newest_ms.map(|newest| newest.saturating_sub(LATE_MS))
     }
 
-    /// Returns the events that were not printed yet.
-    fn new_events<'a>(&mut self, events: &'a [Value]) -> Vec<&'a Value> {
-        let mut new_events = Vec::new();
-        for event in events {
-            let at_ms = event["at_ms"].as_i64().unwrap_or_default();
-            self.newest_ms = self.newest_ms.max(Some(at_ms));
-            if self.printed.insert((at_ms, text(&event["node"]), event["number"].as_u64().unwrap_or_default())) {
-                new_events.push(event);
-            }
-        }
+    /// Returns whether the event was not printed yet.
+    fn insert(&mut self, event: &EventBody) -> bool {
+        self.newest_ms = self.newest_ms.max(Some(event.at_ms));
+        self.printed.insert((event.at_ms, event.node.clone(), event.number))
+    }
 
+    fn forget_old(&mut self) {
         if let Some(after) = self.after_ms() {
             self.printed.retain(|(at_ms, ..)| *at_ms > after);
         }
-        new_events
     }
 }
 
@@ -123,45 +125,41 @@ fn events_path(arguments: &Events, after: Option<i64>) -> String {
     format!("/admin/api/v1/events?{}", query.join("&"))
 }
 
-fn event_line(event: &Value) -> String {
-    let at =
-        jiff::Timestamp::from_millisecond(event["at_ms"].as_i64().unwrap_or(0)).unwrap_or_default().strftime("%TZ");
+fn event_line(event: &EventBody) -> String {
+    let at = jiff::Timestamp::from_millisecond(event.at_ms).unwrap_or_default().strftime("%TZ");
 
-    let mut line = format!("{at}  {}", text(&event["kind"]));
-    for name in ["action", "who", "room", "from", "to", "epoch", "took_ms", "why"] {
-        if !event[name].is_null() {
-            line.push_str(&format!("  {name}={}", text(&event[name])));
-        }
+    let mut line = format!("{at}  {}", text(&event.kind));
+    let fields = [
+        ("action", json!(event.action)),
+        ("who", json!(event.who)),
+        ("room", json!(event.room)),
+        ("from", json!(event.from)),
+        ("to", json!(event.to)),
+        ("epoch", json!(event.epoch)),
+        ("took_ms", json!(event.took_ms)),
+        ("why", json!(event.why)),
+    ];
+    for (name, value) in fields.iter().filter(|(_, value)| !value.is_null()) {
+        line.push_str(&format!("  {name}={}", text(value)));
     }
 
     line
 }
 
-fn actors_table(answer: &Value) -> String {
-    let cells = |value: &Value, names: &[&str]| names.iter().map(|name| text(&value[*name])).collect::<Vec<_>>();
-    let kinds = list(&answer["kinds"]).iter();
-    let kinds = kinds.map(|kind| cells(kind, &["kind", "count", "waiting", "answer_ms", "failures"]));
-    let actors = list(&answer["actors"]).iter();
-    let actors = actors.map(|actor| cells(actor, &["id", "kind", "name", "room", "waiting"]));
+fn actors_table(answer: &ActorsBody) -> String {
+    let kinds = answer.kinds.iter();
+    let kinds = kinds.map(|kind| cells![kind.kind, kind.count, kind.waiting, kind.answer_ms, kind.failures]);
+    let actors = answer.actors.iter();
+    let actors = actors.map(|actor| cells![actor.id, actor.kind, actor.name, actor.room, actor.waiting]);
     let kinds = table(&["KIND", "COUNT", "WAITING", "ANSWER MS", "FAILURES"], kinds.collect());
     format!("{kinds}\n{}", table(&["ID", "KIND", "NAME", "ROOM", "WAITING"], actors.collect()))
 }
 
-fn participants_table(rooms: &Value) -> String {
-    let rows = list(&rooms["rooms"]).iter().flat_map(|room| {
-        list(&room["participants"]).iter().map(|participant| {
-            let plain = |name: &str| text(&participant[name]);
-            vec![
-                text(&room["name"]),
-                plain("identity"),
-                plain("name"),
-                plain("sid"),
-                plain("state"),
-                plain("entry"),
-                text(participant.get("host").unwrap_or(&room["host"])),
-                plain("tracks"),
-                plain("subscriptions"),
-            ]
+fn participants_table(rooms: &[RoomBody]) -> String {
+    let rows = rooms.iter().flat_map(|room| {
+        room.participants.iter().map(|it| {
+            let host = it.host.as_ref().unwrap_or(&room.host);
+            cells![room.name, it.identity, it.name, it.sid, it.state, it.entry, host, it.tracks, it.subscriptions]
         })
     });
 
@@ -170,20 +168,21 @@ fn participants_table(rooms: &Value) -> String {
 }
 
 /// Sends a request with the role viewer.
-pub(crate) fn get(flags: &ApiFlags, now_s: fn() -> i64, path: &str) -> Result<Value, AnyError> {
+pub(crate) fn get<T: DeserializeOwned>(flags: &ApiFlags, now_s: fn() -> i64, path: &str) -> Result<T, AnyError> {
     let client = AdminClient::new(&flags.access, AdminRole::Viewer, now_s)?;
     Ok(runtime()?.block_on(client.get(path))?)
 }
 
-fn print(
+/// Prints the answer to a request with the role viewer.
+pub(crate) fn print<T: DeserializeOwned>(
     flags: &ApiFlags,
     now_s: fn() -> i64,
     path: &str,
-    as_table: impl Fn(&Value) -> String,
+    as_table: impl Fn(&T) -> String,
 ) -> Result<(), AnyError> {
-    let answer = get(flags, now_s, path)?;
+    let answer: Answer<T> = get(flags, now_s, path)?;
     if flags.json {
-        println!("{answer}");
+        println!("{}", answer.json);
     } else {
         print!("{}", as_table(&answer));
     }
@@ -197,30 +196,35 @@ fn runtime() -> Result<tokio::runtime::Runtime, std::io::Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::slice;
 
     #[test]
     fn event_line_omits_empty_fields() {
-        let event = json!({"at_ms": 1_700_000_000_123_i64, "kind": "moved", "room": "a\n", "from": "one", "to": "two",
-            "epoch": 3, "who": null, "why": null, "action": null, "took_ms": null});
+        let event = EventBody {
+            at_ms: 1_700_000_000_123,
+            kind: "moved".into(),
+            room: Some("a\n".into()),
+            from: Some("one".into()),
+            to: Some("two".into()),
+            epoch: Some(3),
+            ..EventBody::default()
+        };
         assert_eq!(event_line(&event), "22:13:20Z  moved  room=a?  from=one  to=two  epoch=3");
     }
 
     #[test]
     fn late_events_are_printed_exactly_once() {
-        let event = |node: &str, number: u64, at_ms: i64| json!({"node": node, "number": number, "at_ms": at_ms});
-        let first = event("a", 1, 100_000);
-        let late = event("b", 1, 99_000);
-        let same_time = event("a", 2, 100_000);
+        let event = |node: &str, number, at_ms| EventBody { node: node.into(), number, at_ms, ..EventBody::default() };
         let mut followed = PrintedEvents::default();
         assert_eq!(followed.after_ms(), None);
-        assert_eq!(followed.new_events(slice::from_ref(&first)), [&first]);
+        assert!(followed.insert(&event("a", 1, 100_000)));
         assert_eq!(followed.after_ms(), Some(40_000));
 
-        let second = [late, first, same_time];
-        assert_eq!(followed.new_events(&second), [&second[0], &second[2]]);
-        let much_later = event("a", 3, 300_000);
-        assert_eq!(followed.new_events(slice::from_ref(&much_later)), [&much_later]);
+        followed.forget_old();
+        let second = [event("b", 1, 99_000), event("a", 1, 100_000), event("a", 2, 100_000)];
+        assert_eq!(second.map(|event| followed.insert(&event)), [true, false, true]);
+
+        assert!(followed.insert(&event("a", 3, 300_000)));
+        followed.forget_old();
         assert_eq!(followed.printed.len(), 1, "events before the time range are removed");
     }
 }

@@ -2,14 +2,16 @@
 //! machine.
 
 use crate::commands::admin_client::encode_segment;
+use crate::commands::answer::{Answer, Page};
 use crate::commands::import::{self, ImportFlags};
 use crate::commands::list_flags::ListFlags;
 use crate::commands::operate::{post, print_answer, run as request};
 use crate::commands::operator_cli::ApiFlags;
 use crate::commands::output::println;
-use crate::commands::status::{list, text};
+use crate::commands::table::{cells, listed, text};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde_json::json;
+use starling::http::admin_api::RecordingBody;
 use starling_egress::PAUSED;
 use starling_recording::compose::{Canvas, Composition, Layout, ThisMachine, compose};
 use starling_recording::remux::remux;
@@ -68,9 +70,12 @@ type AnyError = Box<dyn std::error::Error + Send + Sync>;
 /// Runs a `starling recording` command.
 pub(crate) fn run(command: &RecordingCommand, now_s: fn() -> i64) -> Result<(), AnyError> {
     let one = |OneRecording { id, flags }: &OneRecording, what: &str, result: &str| {
-        post(flags, now_s, &format!("/admin/api/v1/recordings/{}/{what}", encode_segment(id)), |_| {
-            format!("{id} {result}")
-        })
+        post(
+            flags,
+            now_s,
+            &format!("/admin/api/v1/recordings/{}/{what}", encode_segment(id)),
+            &format!("{id} {result}"),
+        )
     };
 
     match command {
@@ -89,17 +94,19 @@ pub(crate) fn run(command: &RecordingCommand, now_s: fn() -> i64) -> Result<(), 
 }
 
 fn start(room: &str, flags: &ApiFlags, now_s: fn() -> i64) -> Result<(), AnyError> {
-    let (begun, listed) = request(flags, now_s, async |client| {
-        let begun = client.post(&format!("/admin/api/v1/rooms/{}/record", encode_segment(room)), &json!({})).await?;
+    let (begun, recordings) = request(flags, now_s, async |client| {
+        let begun: Answer<RecordingBody> =
+            client.post(&format!("/admin/api/v1/rooms/{}/record", encode_segment(room)), &json!({})).await?;
         tokio::time::sleep(START_CHECK_DELAY).await;
         // The room has accepted the recording, even if the list is unavailable.
-        let listed = client.get(&format!("/admin/api/v1/recordings?search={}", text(&begun["id"]))).await;
-        Ok((begun, listed.unwrap_or_default()))
+        let page =
+            client.get::<Page<RecordingBody>>(&format!("/admin/api/v1/recordings?search={}", text(&begun.id))).await;
+        Ok((begun, page.map(|page| page.items).unwrap_or_default()))
     })?;
 
-    let id = text(&begun["id"]);
-    if let Some(failed) = list(&listed["recordings"]).iter().find(|it| it["id"] == id && it["status"] == "failed") {
-        return Err(format!("recording {id} has failed: {}", text(&failed["error"])).into());
+    let id = text(&begun.id);
+    if let Some(failed) = recordings.iter().find(|it| it.id == id && it.status == "failed") {
+        return Err(format!("recording {id} has failed: {}", text(&failed.error)).into());
     }
     print_answer(flags, &begun, &format!("{room} is recorded as {id}"));
     Ok(())
@@ -133,17 +140,15 @@ fn compose_here(folder: &Path, layout: Option<Layout>, size: Canvas) -> Result<(
     Ok(())
 }
 
-fn row(one: &Value) -> Vec<String> {
-    let seconds = one["file"]["duration_ms"].as_i64().map_or(Value::Null, |ms| json!(ms / 1_000));
-    let state = if one["details"] == PAUSED { &one["details"] } else { &one["status"] };
-    let destination = |stream: &Value| format!("{} ({})", text(&stream["url"]), text(&stream["state"]));
-    let streams = json!(list(&one["streams"]).iter().map(destination).collect::<Vec<_>>().join(", "));
-    let output = match &one["file"] {
-        Value::Null if streams != "" => &streams,
-        Value::Null if state == "failed" => &one["error"],
-        file => &file["name"],
+fn row(one: &RecordingBody) -> Vec<String> {
+    let file = one.file.as_ref();
+    let state = if one.details == PAUSED { &one.details } else { &one.status };
+    let streams = listed(one.streams.iter().map(|stream| format!("{} ({})", text(&stream.url), stream.state)));
+    let output = match file {
+        Some(file) => &file.name,
+        None if streams.is_empty() && state == "failed" => &one.error,
+        None => &streams,
     };
-    let cells = [&one["id"], &one["room"], state, &seconds, &one["file"]["bytes"], output];
 
-    cells.map(text).to_vec()
+    cells![one.id, one.room, state, file.map(|file| file.duration_ms / 1_000), file.map(|file| file.bytes), output]
 }

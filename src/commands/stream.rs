@@ -1,12 +1,14 @@
 //! `starling stream`: starts, lists and stops the live streams of a running cluster.
 
 use crate::commands::admin_client::encode_segment;
+use crate::commands::answer::{Answer, Page};
 use crate::commands::operate::{self, post, print_answer};
 use crate::commands::operator_cli::ApiFlags;
 use crate::commands::query;
-use crate::commands::status::{list, table, text};
+use crate::commands::table::{cells, table, text};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde_json::json;
+use starling::http::admin_api::{LinkBody, RecordingBody, StreamBody, StreamDestination};
 
 /// The URL that stands for the lines of the standard input.
 const STANDARD_INPUT: &str = "-";
@@ -53,7 +55,7 @@ pub(crate) fn run(command: &StreamCommand, now_s: fn() -> i64) -> Result<(), Any
         StreamCommand::Start(arguments) => start(arguments, now_s),
         StreamCommand::Stop { id, flags } => {
             let path = format!("/admin/api/v1/recordings/{}/stop", encode_segment(id));
-            post(flags, now_s, &path, |_| format!("{id} has stopped"))
+            post(flags, now_s, &path, &format!("{id} has stopped"))
         }
     }
 }
@@ -65,21 +67,21 @@ fn start(Start { room, destinations, hls, layout, flags }: &Start, now_s: fn() -
 
     let body = json!({ "urls": read_urls(destinations)?, "layout": layout, "hls": hls });
     let path = format!("/admin/api/v1/rooms/{}/stream", encode_segment(room));
-    let started = operate::run(flags, now_s, async |client| client.post(&path, &body).await)?;
-    let id = text(&started["stream"]["id"]);
+    let started: Answer<StreamBody> = operate::run(flags, now_s, async |client| client.post(&path, &body).await)?;
+    let id = text(&started.stream.id);
 
     let mut sentence = format!("{room} is going live as {id}; `starling stream list` shows its state");
-    if let Some((page, playlist)) = hls_urls(flags, &started) {
+    if let Some((page, playlist)) = started.watch_path.as_ref().and_then(|path| hls_urls(flags, path)) {
         sentence = format!("{sentence}\nwatch page: {page}\nplaylist:   {playlist}");
     }
     print_answer(flags, &started, &sentence);
     Ok(())
 }
 
-/// The URLs of the watch page and the playlist, from an answer with a `watch_path`.
-fn hls_urls(flags: &ApiFlags, answer: &Value) -> Option<(String, String)> {
+/// The URLs of the watch page and the playlist.
+fn hls_urls(flags: &ApiFlags, watch_path: &str) -> Option<(String, String)> {
     let node = flags.access.url.trim_end_matches('/');
-    let link = answer["watch_path"].as_str()?.strip_prefix("/w/")?;
+    let link = watch_path.strip_prefix("/w/")?;
     Some((format!("{node}/w/{link}"), format!("{node}/hls/{link}/index.m3u8")))
 }
 
@@ -96,44 +98,37 @@ fn read_urls(arguments: &[String]) -> Result<Vec<String>, AnyError> {
 }
 
 fn print_streams(flags: &ApiFlags, now_s: fn() -> i64) -> Result<(), AnyError> {
-    let mut answer = query::get(flags, now_s, "/admin/api/v1/recordings")?;
-    for egress in answer["recordings"].as_array_mut().into_iter().flatten() {
+    let mut streams = query::get::<Page<Answer<RecordingBody>>>(flags, now_s, "/admin/api/v1/recordings")?.items;
+    streams.retain(|egress| !egress.streams.is_empty());
+    for egress in &mut streams {
         add_link(flags, now_s, egress)?;
     }
 
-    let streams: Vec<&Value> =
-        list(&answer["recordings"]).iter().filter(|egress| !list(&egress["streams"]).is_empty()).collect();
-    let rows = streams.iter().flat_map(|egress| list(&egress["streams"]).iter().map(|it| row(egress, it)));
+    let rows = streams.iter().flat_map(|egress| egress.streams.iter().map(|it| row(egress, it)));
     let table = table(&["ID", "ROOM", "STATE", "DESTINATION", "REASON"], rows.collect());
     print_answer(flags, &json!({ "recordings": streams }), table.trim_end());
     Ok(())
 }
 
 /// Replaces the path of a running stream's playlist, which answers 401, by its URL with a link.
-fn add_link(flags: &ApiFlags, now_s: fn() -> i64, egress: &mut Value) -> Result<(), AnyError> {
-    let path = format!("/admin/api/v1/recordings/{}/link", encode_segment(&text(&egress["id"])));
-    let is_served = |it: &&mut Value| {
-        matches!(it["state"].as_str(), Some("connecting" | "live"))
-            && it["kind"] == "hls"
-            && text(&it["url"]).starts_with("/hls/")
+fn add_link(flags: &ApiFlags, now_s: fn() -> i64, egress: &mut Answer<RecordingBody>) -> Result<(), AnyError> {
+    let is_served = |it: &StreamDestination| {
+        matches!(it.state.as_str(), "connecting" | "live") && it.kind == "hls" && it.url.starts_with("/hls/")
     };
+    let Some(place) = egress.streams.iter().position(is_served) else { return Ok(()) };
 
-    if let Some(destination) = egress["streams"].as_array_mut().into_iter().flatten().find(is_served) {
-        let answer = operate::run(flags, now_s, async |client| client.post(&path, &json!({})).await)?;
-        if let Some((_, playlist)) = hls_urls(flags, &answer) {
-            destination["url"] = playlist.into();
-        }
+    let path = format!("/admin/api/v1/recordings/{}/link", encode_segment(&egress.id));
+    let link: LinkBody = operate::run(flags, now_s, async |client| client.post(&path, &json!({})).await)?;
+    if let Some((_, playlist)) = hls_urls(flags, &link.watch_path) {
+        egress.json["streams"][place]["url"] = playlist.as_str().into();
+        egress.body.streams[place].url = playlist;
     }
-
     Ok(())
 }
 
-fn row(egress: &Value, destination: &Value) -> Vec<String> {
+fn row(egress: &RecordingBody, destination: &StreamDestination) -> Vec<String> {
     // A stream that waits for a node has the reason in its details.
-    let reason = if destination["error"] == "" && destination["state"] == "connecting" {
-        &egress["details"]
-    } else {
-        &destination["error"]
-    };
-    [&egress["id"], &egress["room"], &destination["state"], &destination["url"], reason].map(text).to_vec()
+    let is_waiting = destination.error.is_empty() && destination.state == "connecting";
+    let reason = if is_waiting { &egress.details } else { &destination.error };
+    cells![egress.id, egress.room, destination.state, destination.url, reason]
 }

@@ -1,48 +1,48 @@
 //! The lines of `starling status` about registrations and calls.
 
-use crate::commands::status::{list, table, text};
-use serde_json::Value;
+use crate::commands::table::{cells, table, text};
+use starling::http::admin_api::{CallBody, TelephoneBody};
 
 const ENDED_SHOWN_MAX: usize = 5;
 
 /// Nothing if no node has a SIP port.
-pub(crate) fn lines(telephone: &Value, now_s: i64) -> String {
-    let mut lines =
-        Vec::from_iter(telephone.get("error").map(|error| format!("calls cannot be checked: {}", text(error))));
-    lines.extend(
-        list(&telephone["missing"]).iter().map(|node| format!("SIP on {}: the node does not answer", text(node))),
-    );
+pub(crate) fn lines(telephone: &TelephoneBody, now_s: i64) -> Vec<String> {
+    let silent = telephone.missing.iter().map(|node| format!("SIP on {}: the node does not answer", text(node)));
+    let mut lines = Vec::from_iter(silent);
 
-    for node in list(&telephone["nodes"]) {
-        let ago = node["last_refusal_ms"].as_i64().map(|at_ms| (now_s - at_ms / 1_000).max(0));
-        let refusal = ago.map(|ago| format!("; {ago} s ago it answered {}", text(&node["last_refusal"])));
-        lines.push(format!(
-            "SIP on {}: {}{}",
-            text(&node["node_id"]),
-            text(&node["address"]),
-            refusal.unwrap_or_default()
-        ));
+    for node in &telephone.nodes {
+        let ago = node.last_refusal_ms.map(|at_ms| (now_s - at_ms / 1_000).max(0));
+        let refusal = ago.map(|ago| format!("; {ago} s ago it answered {}", text(&node.last_refusal)));
+        lines.push(format!("SIP on {}: {}{}", text(&node.node_id), text(&node.address), refusal.unwrap_or_default()));
     }
 
-    for account in list(&telephone["registrations"]) {
-        let state = if account["error"].is_null() { "registered".into() } else { text(&account["error"]) };
-        lines.push(format!("provider {} on {}: {state}", text(&account["provider"]), text(&account["node_id"])));
+    for account in &telephone.registrations {
+        let state = text(account.error.as_deref().unwrap_or("registered"));
+        lines.push(format!("provider {} on {}: {state}", text(&account.provider), text(&account.node_id)));
     }
 
-    let calls = list(&telephone["calls"]);
-    let shown = calls.iter().take(calls.iter().filter(|call| call["state"] != "hangup").count() + ENDED_SHOWN_MAX);
-    let fields = ["id", "node_id", "direction", "trunk", "number", "room", "state", "media", "reason"];
-    let warned = shown.clone().filter(|call| call["warning"].as_str().is_some_and(|warning| !warning.is_empty()));
-    lines.extend(warned.map(|call| format!("call {}: {}", text(&call["id"]), text(&call["warning"]))));
+    let running = telephone.calls.iter().filter(|call| call.state != "hangup").count();
+    let shown = telephone.calls.iter().take(running + ENDED_SHOWN_MAX);
+    let warned = shown.clone().filter(|call| !call.warning.is_empty());
+    lines.extend(warned.map(|call| format!("call {}: {}", text(&call.id), text(&call.warning))));
 
-    let rows: Vec<Vec<String>> = shown.map(|call| fields.map(|field| text(&call[field])).into()).collect();
-    if !rows.is_empty() {
-        lines.push(
-            table(&["CALL", "NODE", "WAY", "TRUNK", "NUMBER", "ROOM", "STATE", "MEDIA", "REASON"], rows)
-                .trim_end()
-                .into(),
-        );
+    if !telephone.calls.is_empty() {
+        let heads = ["CALL", "NODE", "WAY", "TRUNK", "NUMBER", "ROOM", "STATE", "MEDIA", "REASON"];
+        lines.push(table(&heads, shown.map(row).collect()).trim_end().into());
     }
+    lines
+}
 
-    if lines.is_empty() { String::new() } else { format!("\n{}\n", lines.join("\n")) }
+fn row(call: &CallBody) -> Vec<String> {
+    cells![
+        call.id,
+        call.node_id,
+        call.direction,
+        call.trunk,
+        call.number,
+        call.room,
+        call.state,
+        call.media,
+        call.reason
+    ]
 }

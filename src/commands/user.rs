@@ -1,11 +1,13 @@
 //! `starling user`.
 
 use crate::commands::admin_client::encode_segment;
+use crate::commands::answer::Answer;
 use crate::commands::operate::{print_answer, run};
 use crate::commands::operator_cli::ApiFlags;
-use crate::commands::status::{list, text};
+use crate::commands::table::text;
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde_json::json;
+use starling::http::admin_api::{Offboarding, Readmission};
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -49,15 +51,15 @@ pub(crate) fn offboard(arguments: &Offboard, now_s: fn() -> i64) -> Result<(), A
     let Offboard { user, to, email, force, dry_run, flags } = arguments;
     let path = format!("/admin/api/v1/users/{}/offboard", encode_segment(user));
     let body = json!({ "to": to, "email": email, "force": force, "dry_run": dry_run });
-    let done = run(flags, now_s, async |client| client.post_patiently(&path, &body).await)?;
+    let done: Answer<Offboarding> = run(flags, now_s, async |client| client.post_patiently(&path, &body).await)?;
 
     let verb = if *dry_run { "A real run would end" } else { "Ended" };
     let report = [
-        format!("{verb} the logins of {}.", text(&done["account"])),
-        section(&format!("Meetings that go to {}", text(&done["to"])), &done["transferred"]),
-        section("Meetings that lose this co-owner", &done["co_owner_removed"]),
-        section("Running meetings that lose this participant", &done["disconnected"]),
-        section("Remaining", &done["remaining"]),
+        format!("{verb} the logins of {}.", text(&done.account)),
+        section(&format!("Meetings that go to {}", text(&done.to)), &done.transferred),
+        section("Meetings that lose this co-owner", &done.co_owner_removed),
+        section("Running meetings that lose this participant", &done.disconnected),
+        section("Remaining", &done.remaining),
     ];
     print_answer(flags, &done, &report.concat());
 
@@ -66,13 +68,13 @@ pub(crate) fn offboard(arguments: &Offboard, now_s: fn() -> i64) -> Result<(), A
 
 pub(crate) fn readmit(Readmit { user, flags }: &Readmit, now_s: fn() -> i64) -> Result<(), AnyError> {
     let path = format!("/admin/api/v1/users/{}/readmit", encode_segment(user));
-    let done = run(flags, now_s, async |client| client.post_patiently(&path, &json!({})).await)?;
-    print_answer(flags, &done, &format!("{} can log in again.", text(&done["account"])));
+    let done: Answer<Readmission> = run(flags, now_s, async |client| client.post_patiently(&path, &json!({})).await)?;
+    print_answer(flags, &done, &format!("{} can log in again.", text(&done.account)));
     Ok(())
 }
 
 /// A heading with its items; empty without any.
-fn section(heading: &str, items: &Value) -> String {
-    let lines: String = list(items).iter().map(|item| format!("\n  {}", text(item))).collect();
+fn section<'a>(heading: &str, items: impl IntoIterator<Item = &'a String>) -> String {
+    let lines: String = items.into_iter().map(|item| format!("\n  {}", text(item))).collect();
     if lines.is_empty() { lines } else { format!("\n{heading}:{lines}") }
 }

@@ -54,7 +54,7 @@ mod whip;
 #[cfg(test)]
 mod tests;
 
-pub use admin::openapi;
+pub use admin::{api as admin_api, openapi};
 pub use state::HttpState;
 
 use axum::Extension;

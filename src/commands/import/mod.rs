@@ -26,8 +26,9 @@ use bytes::{Bytes, BytesMut};
 use clap::Args;
 use folders::Folders;
 use futures_util::{StreamExt, stream};
-use serde_json::{Value, json};
+use serde_json::json;
 use source::Source;
+use starling::http::admin_api::ImportBody;
 use starling_integrations::bigbluebutton::{ImportState, OldMeeting, OldRecording};
 use starling_objects::Previews;
 use starling_recording::previews::previews;
@@ -95,7 +96,7 @@ pub(crate) fn run(options: &ImportFlags, now_s: fn() -> i64) -> Result<(), AnyEr
 /// The name and the day by which an operator recognises a recording.
 fn title_of(meeting: &OldMeeting) -> String {
     let name = meeting.metadata.get("bbb-recording-name").unwrap_or(&meeting.name);
-    let time = utc(&json!(meeting.started_ms));
+    let time = utc(meeting.started_ms);
     format!(" {name:?} of {}", time.get(.."2000-01-01".len()).unwrap_or_default())
 }
 
@@ -124,7 +125,7 @@ async fn import(
 
     meeting.replaces = !options.replace.is_empty();
     let status = client.post("/admin/api/v1/imports/check", &json!(meeting)).await?;
-    if let Some(outcome) = earlier_outcome(&status, &meeting)? {
+    if let Some(outcome) = earlier_outcome(&status, &meeting) {
         return Ok(outcome);
     }
 
@@ -161,7 +162,7 @@ async fn import(
         chat,
     };
     let answer = send(client, &recording, &video).await?;
-    Ok(earlier_outcome(&answer, &recording.meeting)?.unwrap_or(Outcome::Imported(recording.left_out)))
+    Ok(earlier_outcome(&answer, &recording.meeting).unwrap_or(Outcome::Imported(recording.left_out)))
 }
 
 /// The values that `--origin` matches. A breakout room may lack the metadata of its main room.
@@ -172,13 +173,13 @@ fn origins_of(meeting: &OldMeeting, all: &BTreeMap<String, Folders>) -> Vec<Stri
 }
 
 /// `None` if the recording is new to the cluster, or replaces the earlier one.
-fn earlier_outcome(answer: &Value, meeting: &OldMeeting) -> Result<Option<Outcome>, AnyError> {
-    Ok(match serde_json::from_value(answer["state"].clone())? {
+fn earlier_outcome(answer: &ImportBody, meeting: &OldMeeting) -> Option<Outcome> {
+    match answer.state {
         _ if meeting.replaces => None,
         ImportState::Missing => None,
-        ImportState::Present => Some(Outcome::Present(serde_json::from_value(answer["left_out"].clone())?)),
+        ImportState::Present => Some(Outcome::Present(answer.left_out.clone())),
         ImportState::Deleted => Some(Outcome::Deleted),
-    })
+    }
 }
 
 /// The length and the CRC-32 of a file.
@@ -195,7 +196,7 @@ fn measure(path: &Path) -> io::Result<(u64, u32)> {
     Ok((bytes, hasher.finalize()))
 }
 
-async fn send(client: &AdminClient, recording: &OldRecording, video: &Path) -> Result<Value, AnyError> {
+async fn send(client: &AdminClient, recording: &OldRecording, video: &Path) -> Result<ImportBody, AnyError> {
     let line = Bytes::from(serde_json::to_string(recording)? + "\n");
     let pieces = stream::try_unfold(tokio::fs::File::open(video).await?, |mut file| async move {
         let mut piece = BytesMut::with_capacity(PIECE_BYTES);

@@ -1,4 +1,5 @@
 //! Search in the audit trail.
+#![expect(missing_docs, reason = "a comment is a description in the OpenAPI document, which plain fields do without")]
 
 use super::answer::{Answer, COMMON, answer};
 use super::authentication::Viewer;
@@ -44,25 +45,25 @@ struct AuditBody {
 }
 
 /// One event, or several equal ones. A text that does not apply is empty, and an erased one is `(erased)`.
-#[derive(Debug, Serialize, ToSchema)]
-struct AuditEntryBody {
-    id: String,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct AuditEntryBody {
+    pub id: String,
     /// Time of the first event, milliseconds since the epoch.
-    time_ms: i64,
+    pub time_ms: i64,
     /// Time of the last event.
-    last_ms: i64,
+    pub last_ms: i64,
     /// Number of events.
-    count: u64,
+    pub count: u64,
     /// One of the values of the parameter `action`.
-    action: String,
+    pub action: String,
     /// An account such as `password:ada`, `admin:NAME`, `key:KEY`, an identity, or the kind of a link.
-    actor: String,
-    room: String,
+    pub actor: String,
+    pub room: String,
     /// The person, recording or node that the action concerned.
-    object: String,
-    detail: String,
+    pub object: String,
+    pub detail: String,
     /// IP address of the client.
-    address: String,
+    pub address: String,
 }
 
 impl AuditEntryBody {

@@ -1,10 +1,11 @@
 //! Routes that show whether the nodes have enough copies of each object, and the same settings.
+#![expect(missing_docs, reason = "a comment is a description in the OpenAPI document, which plain fields do without")]
 
 use super::answer::{Answer, COMMON, answer};
 use super::authentication::Monitor;
 use crate::http::state::HttpState;
 use axum::extract::State;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use starling_node::GetSettings;
 use starling_objects::Shortage;
 use starling_runtime::node_calls::ids;
@@ -15,28 +16,28 @@ use utoipa::ToSchema;
 const NAMED_MAX: usize = 1_000;
 
 /// Recordings, chat files and reports of the cluster.
-#[derive(Debug, Serialize, ToSchema)]
-struct StorageBody {
-    objects: usize,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct StorageBody {
+    pub objects: usize,
     /// Their size, each counted once.
-    bytes: u64,
+    pub bytes: u64,
     /// Objects that neither a running node nor the bucket has.
-    no_copy: usize,
+    pub no_copy: usize,
     /// Objects that are on one node only, in only one of several zones, or not in the bucket yet.
-    one_copy: usize,
+    pub one_copy: usize,
     /// The first 1000 of both, the worst first. Empty for monitors, because ids contain the names of files.
-    at_risk: Vec<ObjectAtRisk>,
+    pub at_risk: Vec<ObjectAtRisk>,
 }
 
 /// An object with too few copies.
-#[derive(Debug, Serialize, ToSchema)]
-struct ObjectAtRisk {
-    id: String,
-    room: String,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ObjectAtRisk {
+    pub id: String,
+    pub room: String,
     /// 0 or 1.
-    copies: u8,
+    pub copies: u8,
     /// The running nodes with a good copy; without any, those that had one when they last ran.
-    nodes: Vec<String>,
+    pub nodes: Vec<String>,
 }
 
 /// The objects that have too few copies.
@@ -66,12 +67,12 @@ pub(super) async fn storage(monitor: Monitor, State(state): State<Arc<HttpState>
 }
 
 /// Settings that differ between nodes and must not.
-#[derive(Debug, Serialize, ToSchema)]
-struct SettingsBody {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct SettingsBody {
     /// For each such setting, the groups of nodes that have the same value.
-    differing: BTreeMap<String, Vec<Vec<String>>>,
+    pub differing: BTreeMap<String, Vec<Vec<String>>>,
     /// Nodes that did not answer.
-    missing: Vec<String>,
+    pub missing: Vec<String>,
 }
 
 /// Compares the settings of all living members.

@@ -28,24 +28,24 @@ pub(super) struct ErasureRequest {
 }
 
 /// The result of an erasure.
-#[derive(Debug, Default, Serialize, ToSchema)]
-struct Erasure {
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Erasure {
     /// Whether there was anything to erase.
-    found: bool,
+    pub found: bool,
     /// Whether the room had a stored meeting, which went with its links and its PIN.
-    stored_meeting: bool,
+    pub stored_meeting: bool,
     /// Whether the room was a meeting of BigBlueButton's API.
-    application_meeting: bool,
+    pub application_meeting: bool,
     /// Ids of the recordings, chat files, reports, ingresses and SIP dispatch rules that were deleted, or from which the person was removed.
-    erased: Vec<String>,
+    pub erased: Vec<String>,
     /// The identities of the person's devices.
-    identities: Vec<String>,
+    pub identities: Vec<String>,
     /// Number of the undelivered webhooks and callbacks that were dropped, or from which the person was removed.
-    webhooks: usize,
+    pub webhooks: usize,
     /// Number of the entries of the audit trail in which names were replaced.
-    audit_entries: usize,
+    pub audit_entries: usize,
     /// The data that still exist or may exist, each with the reason.
-    remaining: Vec<String>,
+    pub remaining: Vec<String>,
 }
 
 /// Deletes the stored meeting, links, reports, recordings, chat files, ingresses, SIP dispatch rules and undelivered webhooks of a room

@@ -10,7 +10,7 @@ use axum::extract::{ConnectInfo, State};
 use axum::http::{HeaderMap, header};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use starling_audit::{AuditAction, AuditEvent, admin_actor};
 use starling_integrations::bigbluebutton::{
     BigBlueButton, Failure, ImportState, ImportStatus, OldMeeting, OldRecording,
@@ -26,13 +26,13 @@ const CONTENT_TYPE: &str = "application/x-starling-import";
 const DESCRIPTION_BYTES_MAX: usize = 16 << 20;
 
 /// The state of a recording before the request.
-#[derive(Serialize, ToSchema)]
-pub(super) struct ImportBody {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ImportBody {
     /// `missing`, `present`, or `deleted` if it was deleted after an earlier import. Only a missing recording or a replacement is imported.
     #[schema(value_type = String)]
-    state: ImportState,
+    pub state: ImportState,
     /// The parts that the earlier import has left out.
-    left_out: Vec<String>,
+    pub left_out: Vec<String>,
 }
 
 impl From<ImportStatus> for ImportBody {

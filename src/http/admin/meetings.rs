@@ -1,4 +1,5 @@
 //! Stored meetings of all owners.
+#![expect(missing_docs, reason = "a comment is a description in the OpenAPI document, which plain fields do without")]
 
 use super::answer::{Answer, COMMON, answer};
 use super::authentication::Viewer;
@@ -42,18 +43,18 @@ struct MeetingsBody {
 }
 
 /// A stored meeting.
-#[derive(Debug, Serialize, ToSchema)]
-struct MeetingBody {
-    room: String,
-    title: Option<String>,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct MeetingBody {
+    pub room: String,
+    pub title: Option<String>,
     /// The kind of login and the user, such as `password:ada`.
-    owner: Option<String>,
+    pub owner: Option<String>,
     /// Such as `password:bob`, `openid:ID`, `email:cem@example.org` or `group:staff`.
-    co_owners: Vec<String>,
+    pub co_owners: Vec<String>,
     /// Milliseconds since the epoch.
-    created_ms: i64,
+    pub created_ms: i64,
     /// Sids of the rooms in which it took place, for `/reports/{sid}`.
-    room_sids: Vec<String>,
+    pub room_sids: Vec<String>,
 }
 
 impl MeetingBody {

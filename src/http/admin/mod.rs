@@ -2,6 +2,7 @@
 //! list defines both the routes and their OpenAPI document.
 
 mod answer;
+pub mod api;
 mod audit;
 mod authentication;
 mod backup;

@@ -33,20 +33,20 @@ pub(super) struct OffboardingRequest {
 }
 
 /// The result of an offboarding.
-#[derive(Debug, Serialize, ToSchema)]
-struct Offboarding {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Offboarding {
     /// The account whose logins have ended, such as `password:ada`.
-    account: String,
+    pub account: String,
     /// The account that has received the meetings.
-    to: Option<String>,
+    pub to: Option<String>,
     /// Rooms of the meetings that have changed their owner.
-    transferred: Vec<String>,
+    pub transferred: Vec<String>,
     /// Rooms of the meetings of which the user is no longer a co-owner.
-    co_owner_removed: Vec<String>,
+    pub co_owner_removed: Vec<String>,
     /// Running rooms from which the user was removed.
-    disconnected: BTreeSet<String>,
+    pub disconnected: BTreeSet<String>,
     /// The access that the user still has or may have, each with the remedy.
-    remaining: Vec<String>,
+    pub remaining: Vec<String>,
 }
 
 /// Ends the logins of a user on all nodes and refuses new ones, gives the user's meetings to another one, and removes the user from
@@ -123,10 +123,10 @@ pub(super) async fn offboard(change: ChangeRequest<OffboardingRequest>) -> Answe
 }
 
 /// The result of a readmission.
-#[derive(Debug, Serialize, ToSchema)]
-struct Readmission {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Readmission {
     /// The account that can log in again.
-    account: String,
+    pub account: String,
 }
 
 /// Lets an offboarded user log in again. The user's meetings stay with their new owner.

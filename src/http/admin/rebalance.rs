@@ -1,4 +1,5 @@
 //! The balance of the nodes' loads: its preview, and an operator's rebalance.
+#![expect(missing_docs, reason = "a comment is a description in the OpenAPI document, which plain fields do without")]
 
 use super::answer::{Answer, COMMON, answer};
 use super::authentication::Monitor;
@@ -6,50 +7,50 @@ use super::body::Empty;
 use super::change_request::ChangeRequest;
 use crate::http::state::HttpState;
 use axum::extract::State;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use starling_placement::{BalanceMove, BalanceReport, NodeShare};
 use starling_runtime::journal::EventFacts;
 use std::sync::Arc;
 use utoipa::ToSchema;
 
 /// Loads of the nodes, and the moves that even them out.
-#[derive(Debug, Serialize, ToSchema)]
-struct RebalanceBody {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct RebalanceBody {
     /// `even` or `uneven`, before the moves.
-    state: &'static str,
+    pub state: String,
     /// Difference between two nodes of a region above which the loads are uneven, percent of capacity.
-    limit_percent: u8,
+    pub limit_percent: u8,
     /// Reason why no rooms had moved automatically; `null` if the loads were even.
     #[schema(required)]
-    waits: Option<String>,
+    pub waits: Option<String>,
     /// Nodes that accept rooms.
-    nodes: Vec<NodeShareBody>,
-    moves: Vec<BalanceMoveBody>,
+    pub nodes: Vec<NodeShareBody>,
+    pub moves: Vec<BalanceMoveBody>,
 }
 
 /// Load of a node, percent of its capacity by the scarcer of CPU and egress.
-#[derive(Debug, Serialize, ToSchema)]
-struct NodeShareBody {
-    node_id: String,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct NodeShareBody {
+    pub node_id: String,
     /// Measured before the moves.
-    percent: u32,
+    pub percent: u32,
     /// Expected after them.
-    percent_after: u32,
+    pub percent_after: u32,
 }
 
 /// A move for balance.
-#[derive(Debug, Serialize, ToSchema)]
-struct BalanceMoveBody {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct BalanceMoveBody {
     /// Room name; empty for monitors.
-    room: String,
-    participants: u32,
-    from: String,
-    to: String,
+    pub room: String,
+    pub participants: u32,
+    pub from: String,
+    pub to: String,
     /// Whether a client has to resume.
-    is_noticed: bool,
+    pub is_noticed: bool,
     /// Reason why the move has failed; always `null` in a preview.
     #[schema(required)]
-    error: Option<String>,
+    pub error: Option<String>,
 }
 
 impl RebalanceBody {
@@ -69,7 +70,7 @@ impl RebalanceBody {
         };
 
         Self {
-            state: if report.waits.is_some() { "uneven" } else { "even" },
+            state: if report.waits.is_some() { "uneven" } else { "even" }.into(),
             limit_percent: report.limit_percent,
             waits: report.waits.map(|why| why.to_string()),
             nodes: report.nodes.into_iter().map(node).collect(),

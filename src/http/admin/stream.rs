@@ -1,4 +1,5 @@
 //! Starts a live stream, and makes links to its watch page. A stream is listed and stopped like a recording.
+#![expect(missing_docs, reason = "a comment is a description in the OpenAPI document, which plain fields do without")]
 
 use super::answer::{Answer, COMMON, answer};
 use super::body::{Empty, RecordingBody};
@@ -31,18 +32,18 @@ pub(super) struct StreamRequest {
 }
 
 /// A live stream that has been started.
-#[derive(Serialize, ToSchema)]
-struct StreamBody {
-    stream: RecordingBody,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct StreamBody {
+    pub stream: RecordingBody,
     /// With `hls`, the path of the watch page on any node. It needs no login.
-    watch_path: Option<String>,
+    pub watch_path: Option<String>,
 }
 
 /// A new link to a stream's HLS.
-#[derive(Serialize, ToSchema)]
-struct LinkBody {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct LinkBody {
     /// Path of the watch page on any node. It needs no login.
-    watch_path: String,
+    pub watch_path: String,
 }
 
 impl StreamRequest {

@@ -1,68 +1,69 @@
 //! Registrations and calls of the whole cluster.
+#![expect(missing_docs, reason = "a comment is a description in the OpenAPI document, which plain fields do without")]
 
 use super::answer::{Answer, COMMON, answer};
 use super::authentication::Viewer;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use axum::extract::State;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use utoipa::ToSchema;
 
 /// The telephone service.
-#[derive(Debug, Serialize, ToSchema)]
-struct TelephoneBody {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct TelephoneBody {
     /// The nodes with a SIP port.
-    nodes: Vec<SipNodeBody>,
+    pub nodes: Vec<SipNodeBody>,
     /// Ids of such nodes that have not answered.
-    missing: Vec<String>,
-    registrations: Vec<RegistrationBody>,
+    pub missing: Vec<String>,
+    pub registrations: Vec<RegistrationBody>,
     /// All running calls, and then the last 50 that have ended within an hour.
-    calls: Vec<CallBody>,
+    pub calls: Vec<CallBody>,
 }
 
 /// A node with a SIP port.
-#[derive(Debug, Serialize, ToSchema)]
-struct SipNodeBody {
-    node_id: String,
-    address: String,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct SipNodeBody {
+    pub node_id: String,
+    pub address: String,
     /// Why the node has last refused an incoming call.
-    last_refusal: Option<String>,
+    pub last_refusal: Option<String>,
     /// Milliseconds since the epoch.
-    last_refusal_ms: Option<i64>,
+    pub last_refusal_ms: Option<i64>,
 }
 
 /// The registration of an account.
-#[derive(Debug, Serialize, ToSchema)]
-struct RegistrationBody {
-    provider: String,
-    node_id: String,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct RegistrationBody {
+    pub provider: String,
+    pub node_id: String,
     /// Null while the account is registered.
-    error: Option<String>,
+    pub error: Option<String>,
 }
 
 /// A telephone call.
-#[derive(Debug, Serialize, ToSchema)]
-struct CallBody {
-    id: String,
-    node_id: String,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct CallBody {
+    pub id: String,
+    pub node_id: String,
     /// `in` or `out`.
-    direction: &'static str,
-    trunk: String,
+    pub direction: String,
+    pub trunk: String,
     /// The last digits of the other party's number.
-    number: String,
+    pub number: String,
     /// Empty before a PIN.
-    room: String,
+    pub room: String,
     /// `dialing`, `ringing`, `pin`, `automation`, `active` or `hangup`.
-    state: &'static str,
+    pub state: String,
     /// The codec, and whether SRTP is used.
-    media: String,
+    pub media: String,
     /// Milliseconds since the epoch.
-    started_ms: i64,
+    pub started_ms: i64,
     /// Why the call has ended, or cannot move to another node.
-    reason: String,
+    pub reason: String,
     /// Why packets of the phone were dropped; empty if none were.
-    warning: String,
+    pub warning: String,
 }
 
 /// SIP ports, registrations and telephone calls.
@@ -74,11 +75,11 @@ pub(super) async fn telephone(_: Viewer, State(state): State<Arc<HttpState>>) ->
     let calls = service.calls().await.map_err(Refusal::from)?.into_iter().map(|(node, call)| CallBody {
         id: call.id,
         node_id: node.node_id.to_string(),
-        direction: if call.is_outgoing { "out" } else { "in" },
+        direction: if call.is_outgoing { "out" } else { "in" }.into(),
         trunk: call.trunk,
         number: call.number,
         room: call.room.into(),
-        state: call.stage.name(),
+        state: call.stage.name().into(),
         media: call.media,
         started_ms: call.started_ms,
         reason: call.reason,

@@ -69,16 +69,17 @@ pub(super) struct WithdrawRequest {
 }
 
 /// A link to a meeting.
-#[derive(Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
-pub(super) struct CreatedLink {
-    url: String,
+#[expect(missing_docs, reason = "the names say it")]
+pub struct CreatedLink {
+    pub url: String,
     /// Below the node's prefix.
-    path: String,
+    pub path: String,
     #[cfg_attr(test, ts(type = "Role"))]
-    role: Role,
+    pub role: Role,
     /// Seconds since the epoch.
-    expires_at: i64,
+    pub expires_at: i64,
 }
 
 /// Creates a link to a meeting.

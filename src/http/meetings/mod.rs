@@ -17,7 +17,7 @@ pub(super) mod jitsi;
 mod join;
 pub(crate) mod languages;
 mod link_check;
-mod links;
+pub(super) mod links;
 mod live_preview;
 pub(super) mod login;
 mod logo;

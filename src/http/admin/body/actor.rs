@@ -1,58 +1,58 @@
 //! Responses about actors.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use starling_node::{ActorCount, ActorEntry};
 use utoipa::ToSchema;
 
 /// Actors of a node.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ActorsBody {
-    node_id: String,
-    kinds: Vec<KindBody>,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ActorsBody {
+    pub node_id: String,
+    pub kinds: Vec<KindBody>,
     /// Actors that match the search, the longest mailbox first; at most 100.
-    actors: Vec<ActorBody>,
+    pub actors: Vec<ActorBody>,
 }
 
 /// Actors of one kind.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct KindBody {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct KindBody {
     /// `placement`, `supervisor`, `keeper` (replicas of rooms), `archive` (recordings), `room`, `participant`,
     /// `recorder`.
-    kind: String,
-    count: usize,
+    pub kind: String,
+    pub count: usize,
     /// Messages in all mailboxes.
-    waiting: usize,
+    pub waiting: usize,
     /// Response time of the actor with the longest mailbox, milliseconds; `null` without an actor, or after more than a
     /// second.
-    answer_ms: Option<u64>,
+    pub answer_ms: Option<u64>,
     /// Actors that panicked since the start of the node's process. Clients of such a room or participant had to join
     /// again.
-    failures: u64,
+    pub failures: u64,
 }
 
 /// An actor.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ActorBody {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ActorBody {
     /// Id of the actor while the node's process runs.
-    id: String,
-    kind: String,
+    pub id: String,
+    pub kind: String,
     /// Room name, or identity of the participant.
-    name: String,
+    pub name: String,
     /// Room of a participant.
-    room: Option<String>,
+    pub room: Option<String>,
     /// Messages in the mailbox.
-    waiting: usize,
+    pub waiting: usize,
 }
 
 /// State of an actor.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct StateBody {
-    pub(crate) node_id: String,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct StateBody {
+    pub node_id: String,
     /// Whether the actor answered within a second.
-    pub(crate) answers: bool,
+    pub answers: bool,
     /// Its state; the fields depend on the kind and on the version.
     #[schema(value_type = Object)]
-    pub(crate) state: serde_json::Value,
+    pub state: serde_json::Value,
 }
 
 impl ActorsBody {

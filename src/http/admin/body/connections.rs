@@ -1,43 +1,43 @@
 //! The response about the connection of one participant of a past meeting.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use starling_objects::{ConnectionEvent, ConnectionLog, Sample};
 use std::collections::BTreeSet;
 use utoipa::ToSchema;
 
 /// The connection of a participant over time. All lists are empty if it was not measured.
-#[derive(Debug, Default, Serialize, ToSchema)]
-pub(crate) struct ConnectionsBody {
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct ConnectionsBody {
     /// SDK, browser and system of each client that the participant used.
-    clients: BTreeSet<String>,
-    samples: Vec<SampleBody>,
-    events: Vec<ConnectionEventBody>,
+    pub clients: BTreeSet<String>,
+    pub samples: Vec<SampleBody>,
+    pub events: Vec<ConnectionEventBody>,
 }
 
 /// Measurements of one step. Up is from the client to its host. A long step has its worst loss and round trip.
-#[derive(Debug, Serialize, ToSchema)]
-struct SampleBody {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct SampleBody {
     /// Start, milliseconds since the epoch.
-    at_ms: i64,
-    length_ms: i64,
+    pub at_ms: i64,
+    pub length_ms: i64,
     /// Before retransmissions.
-    loss_up_percent: f64,
+    pub loss_up_percent: f64,
     /// As the client has reported it.
-    loss_down_percent: f64,
-    up_kbps: u16,
-    down_kbps: u16,
-    round_trip_ms: Option<u16>,
+    pub loss_down_percent: f64,
+    pub up_kbps: u16,
+    pub down_kbps: u16,
+    pub round_trip_ms: Option<u16>,
 }
 
 /// A change of the connection.
-#[derive(Debug, Serialize, ToSchema)]
-struct ConnectionEventBody {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ConnectionEventBody {
     /// Milliseconds since the epoch.
-    at_ms: i64,
+    pub at_ms: i64,
     /// `joined`, `moved`, `resumed` or `transport`.
-    kind: &'static str,
+    pub kind: String,
     /// The host; for `transport`, `udp`, `tcp` or `turn`.
-    detail: String,
+    pub detail: String,
 }
 
 impl ConnectionsBody {
@@ -54,7 +54,7 @@ impl ConnectionsBody {
                     ConnectionEvent::Resumed => ("resumed", &log.node),
                     ConnectionEvent::Transport(name) => ("transport", name),
                 };
-                ConnectionEventBody { at_ms: *at_ms, kind, detail: detail.clone() }
+                ConnectionEventBody { at_ms: *at_ms, kind: kind.into(), detail: detail.clone() }
             }));
 
             body.samples.extend((0..).zip(&log.samples).filter_map(|(step, sample)| {

@@ -1,7 +1,7 @@
 //! Responses about events.
 
 use super::name_of;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use starling_actor_types::recovery::Returns;
 use starling_runtime::journal::JournalEntry;
 use utoipa::ToSchema;
@@ -16,53 +16,53 @@ pub(crate) struct EventsBody {
 }
 
 /// An event. Fields that do not apply are `null`.
-#[derive(Clone, Debug, Serialize, ToSchema)]
-pub(crate) struct EventBody {
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct EventBody {
     /// Node that recorded the event.
-    node: String,
+    pub node: String,
     /// Number of the event in that node's process.
-    number: u64,
+    pub number: u64,
     /// Milliseconds since the epoch.
-    pub(crate) at_ms: i64,
+    pub at_ms: i64,
     /// `placed`, `replaced`, `rescued`, `moved`, `move_refused`, `merged`, `refused`, `host_failed`, `drain_started`,
     /// `drain_late`, `drained`, `drain_cancelled`, `member`, `ordered`, `login`, `mismatch`, `failed`,
     /// `recording`, `stream`, `recovered`, `lost`.
-    pub(crate) kind: String,
-    room: Option<String>,
+    pub kind: String,
+    pub room: Option<String>,
     /// Title of the room's meeting; absent if it has none.
     #[serde(skip_serializing_if = "Option::is_none")]
-    title: Option<String>,
-    pub(crate) from: Option<String>,
-    pub(crate) to: Option<String>,
-    epoch: Option<u64>,
+    pub title: Option<String>,
+    pub from: Option<String>,
+    pub to: Option<String>,
+    pub epoch: Option<u64>,
     /// Requested change. Of `recovered`: `takeover`, `move` or `rebuild`.
-    action: Option<String>,
+    pub action: Option<String>,
     /// User who requested it.
-    who: Option<String>,
-    why: Option<String>,
+    pub who: Option<String>,
+    pub why: Option<String>,
     /// Of `recovered`: the time until the last participant was back. It counts from the detection of the loss if `from` is
     /// set, otherwise from the room's start on its new host.
-    took_ms: Option<u64>,
+    pub took_ms: Option<u64>,
     /// Of `member`: the rooms that the node last reported.
-    rooms: Option<u32>,
+    pub rooms: Option<u32>,
     /// Of `member` and `lost`: the participants that the node last reported.
-    participants: Option<u32>,
-    returns: Option<ReturnsBody>,
+    pub participants: Option<u32>,
+    pub returns: Option<ReturnsBody>,
 }
 
 /// A room's participants by the way in which they came back at its new host.
-#[derive(Clone, Debug, Serialize, ToSchema)]
-struct ReturnsBody {
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ReturnsBody {
     /// Participants whose connections continued.
-    kept: u32,
+    pub kept: u32,
     /// Participants who resumed their sessions.
-    resumed: u32,
+    pub resumed: u32,
     /// Participants who joined again, with new sessions.
-    rejoined: u32,
+    pub rejoined: u32,
     /// Participants who were not back after `waited_ms`.
-    missing: u32,
+    pub missing: u32,
     /// Time for which the host counted, milliseconds.
-    waited_ms: u64,
+    pub waited_ms: u64,
 }
 
 impl ReturnsBody {

@@ -1,6 +1,6 @@
 //! Responses about chat files.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use starling_objects::Entry;
 use utoipa::ToSchema;
 
@@ -13,18 +13,18 @@ pub(crate) struct FilesBody {
 }
 
 /// A chat file. Room and sender are empty if an older version has stored it.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct FileBody {
-    id: String,
-    name: String,
-    bytes: u64,
-    room: String,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct FileBody {
+    pub id: String,
+    pub name: String,
+    pub bytes: u64,
+    pub room: String,
     /// Of the room's stored meeting.
-    title: Option<String>,
+    pub title: Option<String>,
     /// Identity of the participant who sent it.
-    sender: String,
+    pub sender: String,
     /// Milliseconds since the epoch.
-    uploaded_ms: i64,
+    pub uploaded_ms: i64,
 }
 
 impl FileBody {

@@ -1,5 +1,6 @@
 //! Requests and responses of the admin API. Operators' tools depend on the field names, so these types are separate
 //! from the internal ones.
+#![expect(missing_docs, reason = "a comment is a description in the OpenAPI document, which plain fields do without")]
 
 mod actor;
 mod connections;
@@ -11,15 +12,21 @@ mod report;
 mod room;
 mod trunk;
 
-pub(super) use actor::{ActorsBody, StateBody};
-pub(super) use connections::ConnectionsBody;
-pub(super) use event::{EventBody, EventsBody};
-pub(super) use file::{FileBody, FilesBody};
-pub(super) use node::{ClusterBody, ForgottenBody, LoadHistoryBody, MemberBody, RolesBody, RolesRequest};
-pub(super) use recording::{RecordingBody, RecordingsBody};
-pub(super) use report::{ReportBody, ReportSummary, ReportsBody};
-pub(super) use room::{LiveRoom, MovedBody, PersonQuality, QualityBody, RoomBody, RoomCounts, RoomsBody};
-pub(super) use trunk::TrunksBody;
+pub use actor::{ActorsBody, StateBody};
+pub use connections::ConnectionsBody;
+pub use event::EventBody;
+pub(super) use event::EventsBody;
+pub use file::FileBody;
+pub(super) use file::FilesBody;
+pub use node::{CapacityBody, ClusterBody, FaultBody, ForgottenBody, LoadBody, MemberBody, RoleName, RolesBody};
+pub(super) use node::{LoadHistoryBody, RolesRequest};
+pub(super) use recording::RecordingsBody;
+pub use recording::{RecordingBody, StreamDestination};
+pub(super) use report::ReportsBody;
+pub use report::{AttendanceBody, ReportBody, ReportSummary};
+pub(super) use room::{LiveRoom, PersonQuality, QualityBody, RoomCounts};
+pub use room::{MovedBody, PartBody, ParticipantBody, RoomBody, RoomsBody};
+pub use trunk::{TrunkBody, TrunksBody};
 
 use crate::config::AdminRole;
 use serde::{Deserialize, Serialize};
@@ -80,32 +87,34 @@ pub(super) struct Done {
 }
 
 /// Progress of a drain.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct DrainBody {
-    node_id: String,
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct DrainBody {
+    pub node_id: String,
     /// `serving`, `moving`, `late`, `drained`, `away`.
-    stage: String,
-    rooms_left: usize,
+    pub stage: String,
+    pub rooms_left: usize,
     /// Some of the remaining rooms, with the reason why they have not moved.
-    rooms: Vec<LeftBody>,
+    pub rooms: Vec<LeftBody>,
     /// WebSockets at this node whose room is on another node.
-    entries: usize,
+    pub entries: usize,
     /// RTMP, WHIP and WHEP sessions that would end with this node.
-    streams_left: usize,
+    pub streams_left: usize,
     /// Chat files, reports and recordings that may exist only on this node; `null` until they are counted.
-    data_left: Option<usize>,
+    pub data_left: Option<usize>,
     /// The same as a sentence with the reason; `null` if there are none.
-    data_why: Option<String>,
+    pub data_why: Option<String>,
     /// Whether `starling autoscale` has started the drain, and the node is not stopping yet.
-    scale_in: bool,
+    #[serde(default)]
+    #[schema(required)]
+    pub scale_in: bool,
 }
 
 /// A room that has not moved.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct LeftBody {
-    room: String,
-    participants: u32,
-    why: Option<String>,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct LeftBody {
+    pub room: String,
+    pub participants: u32,
+    pub why: Option<String>,
 }
 
 impl DrainBody {
@@ -138,21 +147,21 @@ impl DrainBody {
 }
 
 /// Expected result of a drain.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct PreviewBody {
-    node_id: String,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct PreviewBody {
+    pub node_id: String,
     /// Whether other nodes have capacity for all rooms.
-    fits: bool,
-    rooms: Vec<PlannedBody>,
+    pub fits: bool,
+    pub rooms: Vec<PlannedBody>,
 }
 
 /// Target of a room, or the reason why it would not move.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct PlannedBody {
-    room: String,
-    participants: u32,
-    to: Option<String>,
-    why: Option<String>,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct PlannedBody {
+    pub room: String,
+    pub participants: u32,
+    pub to: Option<String>,
+    pub why: Option<String>,
 }
 
 impl PreviewBody {

@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 /// Role of a node in the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum RoleName {
+pub enum RoleName {
     /// Hosts rooms.
     Room,
     /// Captures recordings.
@@ -60,61 +60,61 @@ pub(crate) struct RolesRequest {
 }
 
 /// Roles of a node.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct RolesBody {
-    pub(crate) node_id: String,
-    pub(crate) roles: Vec<RoleName>,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct RolesBody {
+    pub node_id: String,
+    pub roles: Vec<RoleName>,
 }
 
 /// A node that was removed from the list of members.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ForgottenBody {
-    pub(crate) node_id: String,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ForgottenBody {
+    pub node_id: String,
     /// Members that may still list it: they did not answer, or run a version without this function.
-    pub(crate) missing: Vec<String>,
+    pub missing: Vec<String>,
 }
 
 /// The cluster.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ClusterBody {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ClusterBody {
     /// Node that sent this response.
-    pub(crate) node_id: String,
+    pub node_id: String,
     /// All known members, including those that died recently.
-    pub(crate) members: Vec<MemberBody>,
+    pub members: Vec<MemberBody>,
 }
 
 /// Capacity of a node.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct CapacityBody {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct CapacityBody {
     /// CPU, thousandths of a core.
-    cpu_millicores: u32,
+    pub cpu_millicores: u32,
     /// Outgoing traffic, megabits per second.
-    egress_mbps: u32,
+    pub egress_mbps: u32,
 }
 
 /// Load of a node.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct LoadBody {
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct LoadBody {
     /// CPU of the node and its ffmpeg processes, thousandths of a core.
-    cpu_millicores: u32,
+    pub cpu_millicores: u32,
     /// Outgoing media, megabits per second.
-    egress_mbps: u32,
+    pub egress_mbps: u32,
     /// Outgoing media, kilobits per second.
-    egress_kbps: u32,
+    pub egress_kbps: u32,
     /// Rooms on the node.
-    rooms: u32,
+    pub rooms: u32,
     /// Participants in these rooms.
-    participants: u32,
+    pub participants: u32,
     /// Recent delay of the control plane, milliseconds; 0 if below 16.
-    control_lag_ms: u32,
+    pub control_lag_ms: u32,
     /// Recent delay of the media workers, milliseconds; 0 if below 16.
-    media_lag_ms: u32,
+    pub media_lag_ms: u32,
     /// How far the node has reduced video because it is overloaded, from 0 (not at all) to 7 (no video).
-    shedding_level: u8,
+    pub shedding_level: u8,
     /// That level in words; `null` at level 0.
-    shedding: Option<&'static str>,
+    pub shedding: Option<String>,
     /// Recordings on the node.
-    recordings: RecordingLoadBody,
+    pub recordings: RecordingLoadBody,
 }
 
 /// Load of a node over the last day.
@@ -151,84 +151,88 @@ impl LoadHistoryBody {
 }
 
 /// Recordings on a node.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct RecordingLoadBody {
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct RecordingLoadBody {
     /// Rooms that are being captured.
-    capturing: u32,
+    pub capturing: u32,
     /// Captured recordings that wait to be composed.
-    waiting: u32,
+    pub waiting: u32,
     /// Recordings that are being composed.
-    composing: u32,
+    pub composing: u32,
     /// Most recordings that the node composes at a time; 0 without the role `transcode`.
-    slots: u32,
+    pub slots: u32,
     /// Estimated minutes of one core that the waiting and running compositions still need.
-    work_minutes: u32,
+    pub work_minutes: u32,
 }
 
 /// A member. Its metadata is `null` until it arrives, and the last known if the member is unreachable.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct MemberBody {
-    pub(crate) node_id: String,
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct MemberBody {
+    pub node_id: String,
     /// Start of the node's process, milliseconds since the epoch.
-    boot_id: u64,
+    pub boot_id: u64,
     /// `serving`, `suspect`, `draining`, `dead` or `left`. A node that left is listed for another minute.
-    state: String,
-    address: String,
-    roles: Option<Vec<RoleName>>,
-    region: Option<String>,
+    pub state: String,
+    pub address: String,
+    pub roles: Option<Vec<RoleName>>,
+    pub region: Option<String>,
     /// Rack or availability zone; `null` if the node has none.
-    zone: Option<String>,
-    version: Option<String>,
-    capacity: Option<CapacityBody>,
-    load: Option<LoadBody>,
+    pub zone: Option<String>,
+    pub version: Option<String>,
+    pub capacity: Option<CapacityBody>,
+    pub load: Option<LoadBody>,
     /// Rooms on the node.
-    rooms: u32,
+    pub rooms: u32,
     /// URL of the node for browsers.
-    http: Option<String>,
+    pub http: Option<String>,
     /// Whether the node accepts new rooms; false while it is cordoned.
-    ready: bool,
+    pub ready: bool,
     /// Whether an operator keeps new rooms away from the node, which serves its rooms as before.
-    cordoned: bool,
+    pub cordoned: bool,
     /// The fault that keeps clients from using the node, if it has one.
-    fault: Option<FaultBody>,
+    pub fault: Option<FaultBody>,
     /// The problems of the node that need an operator.
-    #[schema(required = false)]
-    problems: Vec<ProblemBody>,
+    #[serde(default)]
+    pub problems: Vec<ProblemBody>,
     /// Round trip from the responding node when their link was opened, milliseconds; absent if not measured.
     #[serde(skip_serializing_if = "Option::is_none")]
-    round_trip_ms: Option<f64>,
+    pub round_trip_ms: Option<f64>,
 }
 
 /// A fault that a node has found in itself.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct FaultBody {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct FaultBody {
     /// `unreachable`, `wrong_address`, `packet_loss`, `stuck_media`, `wrong_clock`, `no_descriptors`, `isolated` or `unknown`.
-    kind: &'static str,
+    pub kind: String,
     /// The fault in words.
-    why: &'static str,
+    pub why: String,
     /// Whether the node is `draining` because of the fault. It then returns by itself.
-    out_of_service: bool,
+    pub out_of_service: bool,
 }
 
 impl FaultBody {
     fn of(health: Health) -> Option<Self> {
         let fault = health.fault?;
-        Some(Self { kind: fault.name(), why: crate::health::describe(fault), out_of_service: health.is_out_of_service })
+        Some(Self {
+            kind: fault.name().into(),
+            why: crate::health::describe(fault).into(),
+            out_of_service: health.is_out_of_service,
+        })
     }
 }
 
 /// A problem that a node has found in itself. It goes on serving.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ProblemBody {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ProblemBody {
     /// The label of `starling_node_problem`, such as `disk_full` or `no_seed`.
-    kind: &'static str,
+    pub kind: String,
     /// The problem in words.
-    why: &'static str,
+    pub why: String,
 }
 
 impl ProblemBody {
     fn of(problem: Problem) -> Self {
-        Self { kind: problem.name(), why: crate::health::problems::describe(problem) }
+        Self { kind: problem.name().into(), why: crate::health::problems::describe(problem).into() }
     }
 }
 
@@ -283,7 +287,7 @@ impl LoadBody {
             control_lag_ms: load.control_lag_ms,
             media_lag_ms: load.media_lag_ms,
             shedding_level: load.shedding,
-            shedding: describe_shedding(load.shedding),
+            shedding: describe_shedding(load.shedding).map(String::from),
             recordings: RecordingLoadBody::of(load.recordings),
         }
     }

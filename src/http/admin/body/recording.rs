@@ -1,6 +1,6 @@
 //! Responses about recordings.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use starling_egress::{RecordingWork, download_path};
 use starling_protocol::livekit as lk;
 use utoipa::ToSchema;
@@ -14,47 +14,47 @@ pub(crate) struct RecordingsBody {
 }
 
 /// A recording.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct RecordingBody {
-    id: String,
-    room: String,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct RecordingBody {
+    pub id: String,
+    pub room: String,
     /// Of the room's stored meeting.
-    title: Option<String>,
+    pub title: Option<String>,
     /// `starting`, `active`, `ending` (being composed or uploaded), `complete`, `failed`, `aborted`, `limit_reached`.
-    status: String,
+    pub status: String,
     /// Start, milliseconds since the epoch; 0 before it.
-    started_ms: i64,
+    pub started_ms: i64,
     /// End, milliseconds since the epoch; 0 before it.
-    ended_ms: i64,
+    pub ended_ms: i64,
     /// Progress; `paused` while nothing is captured.
-    details: String,
+    pub details: String,
     /// Node that stores the captured data while the room is recorded.
-    recorder: Option<String>,
+    pub recorder: Option<String>,
     /// Nodes that are composing the file.
-    composers: Vec<String>,
+    pub composers: Vec<String>,
     /// Progress of the composition.
-    composed_percent: Option<u8>,
+    pub composed_percent: Option<u8>,
     /// Estimated seconds until the file is composed, also while the recording waits.
-    left_s: Option<u32>,
+    pub left_s: Option<u32>,
     /// Reason of a failure.
-    error: String,
+    pub error: String,
     /// The composed file.
-    file: Option<RecordingFile>,
+    pub file: Option<RecordingFile>,
     /// Destinations of a live stream.
-    streams: Vec<StreamDestination>,
+    pub streams: Vec<StreamDestination>,
 }
 
 /// Destination of a live stream.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct StreamDestination {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct StreamDestination {
     /// `stream` (RTMP, RTMPS or SRT), `hls` or `images`.
-    kind: &'static str,
+    pub kind: String,
     /// URL without the key; for HLS the playlist, and for images the prefix of their names.
-    url: String,
+    pub url: String,
     /// `connecting`, `live`, `finished` or `failed`.
-    state: &'static str,
+    pub state: String,
     /// Reason why the last connection has ended.
-    error: String,
+    pub error: String,
 }
 
 impl StreamDestination {
@@ -67,10 +67,15 @@ impl StreamDestination {
             _ => "finished",
         };
 
-        let output = |kind, names: &[&String]| {
+        let output = |kind: &str, names: &[&String]| {
             // A presigned address is a permission to download.
             let name = names.iter().find(|name| !name.is_empty()).and_then(|name| name.split('?').next());
-            Self { kind, url: name.unwrap_or(kind).to_owned(), state, error: info.error.clone() }
+            Self {
+                kind: kind.into(),
+                url: name.unwrap_or(kind).to_owned(),
+                state: state.into(),
+                error: info.error.clone(),
+            }
         };
 
         let segments = info.segment_results.iter().map(|it| output("hls", &[&it.playlist_location, &it.playlist_name]));
@@ -85,20 +90,20 @@ impl StreamDestination {
             lk::stream_info::Status::Finished => "finished",
             lk::stream_info::Status::Failed => "failed",
         };
-        Self { kind: "stream", url: result.url, state, error: result.error }
+        Self { kind: "stream".into(), url: result.url, state: state.into(), error: result.error }
     }
 }
 
 /// File of a recording.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct RecordingFile {
-    name: String,
-    bytes: i64,
-    duration_ms: i64,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct RecordingFile {
+    pub name: String,
+    pub bytes: i64,
+    pub duration_ms: i64,
     /// Path of the download on any node.
-    location: String,
+    pub location: String,
     /// Addresses in the buckets to which the recording was uploaded.
-    uploads: Vec<String>,
+    pub uploads: Vec<String>,
 }
 
 impl RecordingBody {

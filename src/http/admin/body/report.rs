@@ -1,6 +1,6 @@
 //! Responses about rooms that have ended.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use starling_objects::{Attendance, Entry, Report};
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
@@ -14,57 +14,57 @@ pub(crate) struct ReportsBody {
 }
 
 /// A room that has ended.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ReportSummary {
-    sid: String,
-    room: String,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ReportSummary {
+    pub sid: String,
+    pub room: String,
     /// Milliseconds since the epoch.
-    started_ms: i64,
+    pub started_ms: i64,
     /// Time when the last participant left, milliseconds since the epoch.
-    ended_ms: i64,
+    pub ended_ms: i64,
     /// Number of participants over the whole time.
-    people: usize,
+    pub people: usize,
     /// Of the room's stored meeting.
-    title: Option<String>,
+    pub title: Option<String>,
 }
 
 /// Report of a room that has ended, with all participants.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ReportBody {
-    sid: String,
-    room: String,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ReportBody {
+    pub sid: String,
+    pub room: String,
     /// Milliseconds since the epoch.
-    started_ms: i64,
+    pub started_ms: i64,
     /// Time when the last participant left, milliseconds since the epoch.
-    ended_ms: i64,
-    participants: Vec<AttendanceBody>,
+    pub ended_ms: i64,
+    pub participants: Vec<AttendanceBody>,
 }
 
 /// Attendance of one participant, over all sessions.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct AttendanceBody {
-    identity: String,
-    name: String,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct AttendanceBody {
+    pub identity: String,
+    pub name: String,
     /// Number of joins.
-    sessions: u32,
+    pub sessions: u32,
     /// Milliseconds since the epoch.
-    joined_ms: i64,
+    pub joined_ms: i64,
     /// Milliseconds since the epoch.
-    left_ms: i64,
-    present_ms: i64,
-    spoke_ms: i64,
+    pub left_ms: i64,
+    pub present_ms: i64,
+    pub spoke_ms: i64,
     /// By source: `microphone`, `camera`, `screen_share`, `screen_share_audio`, `other`.
-    tracks: BTreeMap<String, TrackUseBody>,
+    pub tracks: BTreeMap<String, TrackUseBody>,
     /// Time with a connection that was `excellent`, `good`, `poor` or `lost`.
-    quality_ms: BTreeMap<String, i64>,
+    pub quality_ms: BTreeMap<String, i64>,
 }
 
 /// Tracks that a participant published from one source.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct TrackUseBody {
-    count: u32,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct TrackUseBody {
+    pub count: u32,
     /// Time with an unmuted track.
-    on_ms: i64,
+    pub on_ms: i64,
 }
 
 impl ReportSummary {

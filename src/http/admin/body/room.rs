@@ -1,7 +1,7 @@
 //! Responses about rooms and participants.
 
 use crate::http::admin::whole_room::WholeRoom;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use starling_cluster::View;
 use starling_node::ParticipantQuality;
 use starling_protocol::subroom::root_of;
@@ -9,74 +9,74 @@ use starling_room_logic::{ParticipantSnapshot, RoomSnapshot};
 use utoipa::ToSchema;
 
 /// Rooms of the cluster.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct RoomsBody {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct RoomsBody {
     /// Rooms, sorted by name.
-    pub(crate) rooms: Vec<RoomBody>,
+    pub rooms: Vec<RoomBody>,
     /// Living members that did not answer in time.
-    pub(crate) missing: Vec<String>,
+    pub missing: Vec<String>,
 }
 
 /// A room. Host, epoch and standby of a large room are those of its root, or of a subroom while the root is missing.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct RoomBody {
-    name: String,
-    sid: String,
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct RoomBody {
+    pub name: String,
+    pub sid: String,
     /// Node that serves the room.
-    host: String,
+    pub host: String,
     /// Number of its placement; later placements have higher ones.
-    pub(crate) epoch: u64,
+    pub epoch: u64,
     /// Node with the replica.
-    standby: Option<String>,
+    pub standby: Option<String>,
     /// Whether the room has no standby because it is too large.
-    exceeds_standby: bool,
-    participants: Vec<ParticipantBody>,
+    pub exceeds_standby: bool,
+    pub participants: Vec<ParticipantBody>,
     /// Ids of the room's recordings.
-    recordings: Vec<String>,
+    pub recordings: Vec<String>,
     /// Root and subrooms of a large room, the root first; absent for other rooms.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    parts: Vec<PartBody>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub parts: Vec<PartBody>,
     /// Number of all participants; only in the response to a request with `search` or `limit`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    participant_count: Option<usize>,
+    pub participant_count: Option<usize>,
 }
 
 /// The root or a subroom of a large room.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct PartBody {
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct PartBody {
     /// Name by which the part can be moved.
-    name: String,
+    pub name: String,
     /// `SR_…`; `null` for the root.
-    id: Option<String>,
-    host: String,
-    epoch: u64,
-    standby: Option<String>,
+    pub id: Option<String>,
+    pub host: String,
+    pub epoch: u64,
+    pub standby: Option<String>,
     /// Region of the host.
-    region: Option<String>,
+    pub region: Option<String>,
     /// Participants whose sessions are in this part.
-    participants: usize,
+    pub participants: usize,
 }
 
 /// A participant.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ParticipantBody {
-    pub(crate) identity: String,
-    sid: String,
-    name: String,
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct ParticipantBody {
+    pub identity: String,
+    pub sid: String,
+    pub name: String,
     /// `JOINING`, `JOINED`, `ACTIVE` or `DISCONNECTED`.
-    state: String,
+    pub state: String,
     /// Signal node: the node where the participant's WebSocket ends, or ended last.
-    entry: String,
+    pub entry: String,
     /// Whether the participant has a WebSocket now.
-    connected: bool,
+    pub connected: bool,
     /// Published tracks.
-    tracks: usize,
+    pub tracks: usize,
     /// Subscribed tracks.
-    subscriptions: usize,
-    joined_at_ms: i64,
+    pub subscriptions: usize,
+    pub joined_at_ms: i64,
     /// Node that hosts the participant's session; only in a large room.
     #[serde(skip_serializing_if = "Option::is_none")]
-    host: Option<String>,
+    pub host: Option<String>,
 }
 
 impl RoomBody {
@@ -271,9 +271,9 @@ impl RoomCounts {
 }
 
 /// Host of a room after a move.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct MovedBody {
-    pub(crate) room: String,
-    pub(crate) host: String,
-    pub(crate) epoch: u64,
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct MovedBody {
+    pub room: String,
+    pub host: String,
+    pub epoch: u64,
 }

@@ -1,47 +1,47 @@
 //! Responses about the trunks between nodes.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use starling_node::{BackhaulReport, BackhaulTraffic};
 use starling_protocol::id::NodeId;
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
 /// Trunks of the cluster.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct TrunksBody {
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct TrunksBody {
     /// One entry for each direction that carries media or is down, sorted by sender and receiver.
-    trunks: Vec<TrunkBody>,
+    pub trunks: Vec<TrunkBody>,
     /// Living members that did not answer in time.
-    missing: Vec<String>,
+    pub missing: Vec<String>,
 }
 
 /// Media of all rooms from one node to another. The counters begin when the trunk opens.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct TrunkBody {
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct TrunkBody {
     /// Sending node.
-    from: String,
+    pub from: String,
     /// Receiving node.
-    to: String,
+    pub to: String,
     /// `up`, `congested` (the sender limits its bit rate) or `down` (no datagrams arrive).
-    state: String,
+    pub state: String,
     /// Round-trip time, milliseconds; `null` if not measured.
-    round_trip_ms: Option<f32>,
+    pub round_trip_ms: Option<f32>,
     /// Current bits per second.
-    bps: u64,
+    pub bps: u64,
     /// Recent share of lost datagrams before repair, 0 to 1.
-    loss: f32,
+    pub loss: f32,
     /// Media packets, without retransmissions.
-    packets: u64,
+    pub packets: u64,
     /// Lost packets that a retransmission has replaced.
-    repaired: u64,
+    pub repaired: u64,
     /// Lost packets that were not replaced.
-    unrepaired: u64,
+    pub unrepaired: u64,
     /// Tracks that cross now.
-    tracks: u32,
+    pub tracks: u32,
     /// Their layers that cross now.
-    layers: u32,
+    pub layers: u32,
     /// Requested layers that the sender withholds because of congestion.
-    withheld_layers: u32,
+    pub withheld_layers: u32,
 }
 
 /// One direction, as one of its two nodes reports it.
