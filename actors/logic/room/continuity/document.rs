@@ -73,6 +73,9 @@ pub struct RoomRecord {
     pub sif_trailer: Blob,
     /// Recordings of the room: `lk::EgressInfo` by `EG_…`.
     pub recordings: BTreeMap<String, Blob>,
+    /// Ids of the recordings that ended last, oldest first. Another host's document may still have them.
+    #[serde(skip_serializing_if = "VecDeque::is_empty")]
+    pub ended_recordings: VecDeque<String>,
     /// Ids of paused recordings.
     pub paused: BTreeSet<String>,
     /// Highest epoch of the room's recorders.

@@ -8,6 +8,7 @@ use crate::endpoint::message::{FromEndpoint, SessionOrigin, ToEndpoint};
 use crate::input::MergeSource;
 use crate::room::RoomState;
 use crate::room::entry::is_waiting;
+use crate::subjects::recordings::Recordings;
 use crate::track::TrackFacts;
 use starling_actor_types::blob::Blob;
 use starling_media_types::codec::Channel;
@@ -41,11 +42,12 @@ impl RoomState {
         self.merge(document, now);
     }
 
-    /// Merges the document of the losing host: its sessions as disconnected, its messages, its removals, and the stricter
+    /// Merges the document of the losing host: its sessions as disconnected, its messages, removals and recordings, and the stricter
     /// permissions. Other sessions that are connected here stay as they are. Repeating the merge changes nothing.
     pub(super) fn merge(&mut self, mut document: Document, now: Instant) {
         let end = document.complete_cursors();
         let Document { room, sessions, reliable_messages, attendances, meeting, calls, .. } = document;
+        let recordings = Recordings::restore(&room);
         self.room.is_configured |= room.is_settled;
         self.open_for(room.realm);
         self.merge_webhooks(room.webhooks);
@@ -77,6 +79,7 @@ impl RoomState {
         restored.iter().for_each(|sid| self.subscribe_restored(sid));
         // A document of 0.3.0 has no realm, which then follows from its sessions.
         self.open_for(None);
+        self.with_recordings(now, |it, cx| it.merge(recordings, cx));
 
         let missing = self.deliver_missing(reliable_messages, now);
         self.share_merged(&missing, now);

@@ -1,7 +1,7 @@
 //! Recordings of the room. Their requests are part of the room document, so that they continue on the next host.
 
 use crate::calls::wire::CallRefusal;
-use crate::continuity::document::{RoomRecord, read_all};
+use crate::continuity::document::{REMOVED_MAX, RoomRecord, read_all};
 use crate::effect::RoomEffect;
 use crate::permission::KEY_CHECK_ATTRIBUTE;
 use crate::recording::plan::{Plan, set_layout};
@@ -17,7 +17,7 @@ use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_protocol::livekit::egress_info::Request;
 use starling_protocol::livekit::start_egress_request::Source;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Recordings of one room at a time. Further requests are refused.
 const RECORDINGS_MAX: usize = 64;
@@ -34,6 +34,8 @@ pub(crate) struct Recordings {
     /// By `EG_…`.
     running: BTreeMap<String, lk::EgressInfo>,
     paused: BTreeSet<String>,
+    /// Ids of those that ended last, oldest first.
+    ended: VecDeque<String>,
     /// Highest epoch of the room's recorders. Those of the next host begin above it, or their segments would have the same names.
     epoch: Option<u32>,
     /// Number of updates of the layout or the destinations that this node's egress service was sent.
@@ -44,12 +46,14 @@ pub(crate) struct Recordings {
 impl Recordings {
     pub(crate) fn restore(record: &RoomRecord) -> Self {
         let running = read_all(&record.recordings);
-        Self { running, paused: record.paused.clone(), epoch: record.recorder_epoch, ..Self::default() }
+        let ended = record.ended_recordings.clone();
+        Self { running, ended, paused: record.paused.clone(), epoch: record.recorder_epoch, ..Self::default() }
     }
 
     pub(crate) fn write(&self, record: &mut RoomRecord) {
         record.recordings = self.running.iter().map(|(id, info)| (id.clone(), Blob::of(info))).collect();
         record.paused = self.paused.clone();
+        record.ended_recordings = self.ended.clone();
         record.recorder_epoch = self.epoch;
     }
 
@@ -190,16 +194,34 @@ impl Recordings {
         self.running.remove(id);
         self.paused.remove(id);
         self.updates.remove(id);
+        self.ended.push_back(id.into());
+        self.ended.drain(..self.ended.len().saturating_sub(REMOVED_MAX));
     }
 
     /// Continues the recordings of a restored room.
     pub(crate) fn resume(&mut self, cx: &mut Context<'_>) {
-        for (id, info) in &self.running {
-            let is_paused = self.paused.contains(id);
-            let last_epoch = self.epoch.unwrap_or(0);
-            cx.effects.push_back(RoomEffect::Record { info: Box::new(info.clone()), is_paused, last_epoch });
-        }
+        cx.effects.extend(self.running.values().map(|info| self.continuation(info)));
         self.needs.roster = true;
+    }
+
+    /// Continues the recordings that only another host of the room has, unless they have ended here.
+    pub(crate) fn merge(&mut self, theirs: Self, cx: &mut Context<'_>) {
+        self.epoch = self.epoch.max(theirs.epoch);
+        for (id, info) in theirs.running {
+            if !cx.is_open || self.running.contains_key(&id) || self.ended.contains(&id) {
+                continue;
+            }
+
+            self.paused.extend(theirs.paused.get(&id).cloned());
+            cx.effects.push_back(self.continuation(&info));
+            self.running.insert(id, info);
+            self.needs.roster = true;
+        }
+    }
+
+    fn continuation(&self, info: &lk::EgressInfo) -> RoomEffect {
+        let is_paused = self.paused.contains(&info.egress_id);
+        RoomEffect::Record { info: Box::new(info.clone()), is_paused, last_epoch: self.epoch.unwrap_or(0) }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Recordings: updates for recorders and clients, and continuation on the next host.
 
+use super::change_tracker::restored;
 use super::*;
 use crate::recording::{RecordingControl, Roster};
 use starling_protocol::livekit::{EgressStatus, egress_info};
@@ -236,4 +237,40 @@ impl Room {
     pub(super) fn order_recording(&mut self, id: &str, order: RecordingControl) -> bool {
         self.state.with_recordings(self.now, |it, cx| it.order(id, order, cx)).unwrap()
     }
+}
+
+/// Id, pause and last epoch of the recordings that a merge continues.
+fn merged(room: &mut Room, other: &Room) -> Vec<(String, bool, u32)> {
+    room.effects();
+    room.merge(other.state.document());
+    let started = room.effects().into_iter().filter_map(|effect| match effect {
+        RoomEffect::Record { info, is_paused, last_epoch } => Some((info.egress_id, is_paused, last_epoch)),
+        _ => None,
+    });
+    started.collect()
+}
+
+#[test]
+fn merge_continues_the_recordings_of_the_other_host_once() {
+    let mut other = Room::new();
+    other.join("ada");
+    let mut room = restored(&other, other.state.document());
+    let info = recorded(&mut other);
+    other.state.with_recordings(other.now, |it, _| it.reported(info.clone(), 0, 3));
+    other.state.with_recordings(other.now, |it, cx| it.order(&info.egress_id, RecordingControl::Pause, cx)).unwrap();
+
+    assert_eq!(merged(&mut room, &other), [(info.egress_id, true, 3)]);
+    assert_eq!(merged(&mut room, &other), []);
+}
+
+#[test]
+fn a_stopped_recording_outlasts_neither_a_failover_nor_the_merge() {
+    let mut other = Room::new();
+    other.join("ada");
+    let id = recorded(&mut other).egress_id;
+    let mut room = restored(&other, other.state.document());
+    room.state.with_recordings(room.now, |it, cx| it.order(&id, RecordingControl::Stop, cx)).unwrap();
+    let mut room = restored(&room, room.state.document());
+
+    assert_eq!(merged(&mut room, &other), []);
 }
