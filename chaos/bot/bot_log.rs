@@ -179,6 +179,9 @@ pub struct BotLog {
     pub room: String,
     /// Events with their times.
     pub events: Vec<(u64, BotEvent)>,
+    /// Time and node of each attempt to open a WebSocket.
+    #[serde(default)]
+    pub dials: Vec<(u64, String)>,
     /// Received tracks by source: `identity/audio`, `identity/video`.
     #[serde(rename = "heard")]
     pub tracks: BTreeMap<String, ReceivedTrack>,
@@ -213,6 +216,12 @@ impl BotLog {
     pub fn note(&mut self, now_ms: u64, event: BotEvent) {
         if self.events.len() < EVENTS_MAX {
             self.events.push((now_ms, event));
+        }
+    }
+
+    pub(super) fn note_dial(&mut self, now_ms: u64, node: &str) {
+        if self.dials.len() < EVENTS_MAX {
+            self.dials.push((now_ms, node.into()));
         }
     }
 

@@ -128,6 +128,7 @@ impl Bot {
         let (node, url) = self.context.load_balancer.next();
         let token = self.context.token(&self.options);
         let dialer = Dialer { tls: None, rosters: Rosters::UpTo(self.context.update_bytes_max) };
+        self.log.lock().note_dial(self.context.clock.now_ms(), &node);
         self.node = node;
 
         self.signal = Signal::Opening(Box::pin(async move {

@@ -18,7 +18,9 @@ pub(super) fn judge(history: &History) -> Vec<String> {
 
         let of_all = silence(history, fault, &[]);
         let stranded: Vec<&BotLog> = history.bot_logs.iter().filter(|log| is_stranded(log, fault)).collect();
-        let promised = if fault.kind == "freeze" { PAUSE_MS } else { CRASH_MS };
+        // Of two nodes, neither can have the other's silence confirmed.
+        let is_slow = fault.kind == "freeze" || (fault.kind == "power loss" && history.nodes.len() == 2);
+        let promised = if is_slow { PAUSE_MS } else { CRASH_MS };
         let limits = [(of_all, PAUSE_MS), (silence(history, fault, &stranded), promised)];
         if let Some((silence, _)) = limits.into_iter().find(|(silence, limit)| *silence > history.with_slack(*limit)) {
             let kind = &fault.kind;
@@ -30,13 +32,18 @@ pub(super) fn judge(history: &History) -> Vec<String> {
     broken
 }
 
-/// No node can reach a client without a checkpoint whose WebSocket ended at a silent node. It waits for its own timeout.
+/// No node can reach a client without a checkpoint whose WebSocket ended at a silent node, or whose load balancer sends it there. It
+/// waits for its own timeout.
 fn is_stranded(log: &BotLog, fault: &InjectedFault) -> bool {
     let has_timed_out = log.events.iter().any(|(at_ms, event)| {
         (fault.from_ms..fault.from_ms + PAUSE_MS).contains(at_ms)
             && matches!(event, BotEvent::SignalLost { why } if why == "no response to pings")
     });
-    fault.kind == "power loss" && !log.is_migratable && has_timed_out
+    let was_misled = log
+        .dials
+        .iter()
+        .any(|(at_ms, node)| (fault.from_ms..fault.from_ms + CRASH_MS).contains(at_ms) && fault.nodes.contains(node));
+    fault.kind == "power loss" && !log.is_migratable && (has_timed_out || was_misled)
 }
 
 /// The longest silence of 95 % of the bots, without what the `excluded` ones send and receive.

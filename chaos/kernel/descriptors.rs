@@ -1,7 +1,7 @@
 //! The table of descriptors, which all processes share, and the file descriptor store of each machine.
 
 use crate::c_library::real_close;
-use crate::kernel::{Descriptor, Errno, Kernel, Kind, Object, ObjectId, ProcessId};
+use crate::kernel::{Descriptor, Errno, Kernel, Kind, MachineId, Object, ObjectId, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::c_int;
 
@@ -71,9 +71,10 @@ impl Kernel {
         self.machines[machine].stored.push(descriptor);
     }
 
-    /// Moves the stored descriptors of its machine to a process.
-    pub(crate) fn inherit(&mut self, process: ProcessId) -> Vec<c_int> {
-        let stored = std::mem::take(&mut self.machines[self.processes[process].machine].stored);
+    /// Moves the stored descriptors of a machine to the current process.
+    pub(crate) fn take_stored(&mut self, machine: MachineId) -> Vec<c_int> {
+        let process = self.current_process();
+        let stored = std::mem::take(&mut self.machines[machine].stored);
         for descriptor in &stored {
             if let Some(simulated) = self.descriptors.get_mut(descriptor) {
                 simulated.process = Some(process);

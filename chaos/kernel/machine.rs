@@ -84,6 +84,12 @@ impl Machine {
     fn change(self, change: impl FnOnce(&mut MachineState)) {
         with(|kernel| change(&mut kernel.machines[self.0]));
     }
+
+    /// Takes the descriptors that its processes have stored with sd_notify(3).
+    #[must_use]
+    pub fn take_stored(self) -> Vec<OwnedFd> {
+        with(|kernel| kernel.take_stored(self.0)).into_iter().map(crate::c_library::own).collect()
+    }
 }
 
 impl Process {
@@ -103,12 +109,6 @@ impl Process {
     #[must_use]
     pub fn name(self) -> &'static str {
         with(|kernel| kernel.processes[self.0].name)
-    }
-
-    /// Takes the descriptors that earlier processes of its machine have stored with sd_notify(3).
-    #[must_use]
-    pub fn inherit(self) -> Vec<OwnedFd> {
-        with(|kernel| kernel.inherit(self.0)).into_iter().map(crate::c_library::own).collect()
     }
 
     /// Ends the process as SIGKILL does: no destructor runs, and the kernel closes its descriptors.

@@ -97,9 +97,14 @@ impl Service for SimulatedService {
         let terminate = Arc::new(Notify::new());
         let terminated = Arc::clone(&terminate);
 
-        let process = self.machine.spawn(&self.name, move || node::serve(config, store, &terminated));
+        let machine = self.machine;
+        let process = machine.spawn(&self.name, move || node::serve(machine, config, store, &terminated));
         self.running = Some((process, terminate));
         Ok(())
+    }
+
+    fn empty_fd_store(&self) {
+        drop(self.machine.take_stored());
     }
 
     fn pid(&self) -> Option<u32> {

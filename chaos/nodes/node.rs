@@ -3,7 +3,7 @@
 use starling::Node;
 use starling::config::{Config, Sources, load};
 use starling::fd_store::FdStore;
-use starling_kernel::Process;
+use starling_kernel::Machine;
 use std::error::Error;
 use std::io;
 use tokio::sync::Notify;
@@ -25,8 +25,13 @@ pub(crate) fn configure(settings: &[String]) -> io::Result<Config> {
 }
 
 /// Runs a node until `terminate` has it drain and stop.
-pub(crate) fn serve(config: Config, store: Option<FdStore>, terminate: &Notify) -> Result<(), String> {
-    let inherited = store.into_iter().flat_map(|_| Process::current().inherit()).collect();
+pub(crate) fn serve(
+    machine: Machine,
+    config: Config,
+    store: Option<FdStore>,
+    terminate: &Notify,
+) -> Result<(), String> {
+    let inherited = store.into_iter().flat_map(|_| machine.take_stored()).collect();
     let run = async {
         let node = tokio::select! {
             node = Node::start_service(config, inherited, store) => node?,

@@ -46,6 +46,10 @@ impl FdStore {
         Ok(Self { path, socket, stored })
     }
 
+    pub(super) fn clear(&self) {
+        self.stored.lock().clear();
+    }
+
     /// Command that starts a process with the stored descriptors.
     pub(super) fn command(&self, arguments: &[String]) -> Result<Command, FdMappingCollision> {
         let descriptors = std::mem::take(&mut *self.stored.lock());

@@ -44,6 +44,7 @@ impl Node {
     /// Creates a duplicate with the node's saved name, boot counter and member list: at the address of `place`, which
     /// has shut down, or at an address of its own.
     pub(super) fn duplicate(&self, place: Option<&Self>, platform: &dyn Platform) -> Result<Self, TestbedError> {
+        place.inspect(|place| place.service.empty_fd_store());
         let ports = match place {
             Some(place) => place.ports.clone(),
             None if platform.has_network() => Ports::of_machine(self.machine, DUPLICATE_PORT_OFFSET),

@@ -69,6 +69,9 @@ pub trait Service: Debug {
     /// Starts a process in development mode with these settings, each as `NAME=VALUE`.
     fn start(&mut self, settings: &[String]) -> io::Result<()>;
 
+    /// Closes the sockets that an ended process has left for the next one, as `systemctl stop` does.
+    fn empty_fd_store(&self);
+
     /// Process id, from the start until [`Self::take_exit_status`] has reported the end.
     fn pid(&self) -> Option<u32>;
 

@@ -159,6 +159,10 @@ impl Service for RealService {
         Ok(())
     }
 
+    fn empty_fd_store(&self) {
+        self.fd_store.iter().for_each(FdStore::clear);
+    }
+
     fn pid(&self) -> Option<u32> {
         self.child.as_ref().map(|child| child.0.id())
     }

@@ -34,6 +34,17 @@ fn interface(name: &'static CStr, ip: Ipv4Addr, next: *mut ifaddrs) -> *mut ifad
     }))
 }
 
+/// Hides the instructions RDRAND and RDSEED from AWS-LC, which mixes them into its keys. It reads the variable in a constructor.
+#[used]
+#[unsafe(link_section = ".init_array.00101")]
+static HIDE_RANDOM_INSTRUCTIONS: extern "C" fn() = {
+    extern "C" fn hide() {
+        // SAFETY: constructors run before any other thread exists.
+        unsafe { libc::setenv(c"OPENSSL_ia32cap".as_ptr(), c"~0x4000000000000000:~0x40000".as_ptr(), 1) };
+    }
+    hide
+};
+
 replace! {
     fn getrandom(buffer: *mut c_void, length: usize, flags: c_uint) -> ssize_t {
         Some(fill_randomly(buffer, length))
