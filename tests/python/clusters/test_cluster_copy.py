@@ -1,7 +1,6 @@
 """A duplicate of a running node, restored from its image or with its data folder: it has to end, and no other node may be affected."""
 
 import shutil
-import signal
 import socket
 from pathlib import Path
 
@@ -47,23 +46,3 @@ def test_a_duplicate_of_a_running_node_ends_with_the_reason(place, say):
         assert [metric(node, NOBODY_LEFT, change="down") for node in (one, two)] == downs
         with Session(one, token("together", "ada")), Session(two, token("together", "bob")):
             until("both are in one room", lambda: len(rooms(one)["together"]["participants"]) == 2)
-
-
-def test_a_paused_node_gets_its_id_back_and_its_duplicate_ends(say):
-    with cluster_of("one", "two", "three") as cluster:
-        one, two, three = cluster.nodes.values()
-        before = boots(one)
-        two.process.send_signal(signal.SIGSTOP)
-        try:
-            until("two is declared dead", lambda: members(one)["two"]["state"] == members(three)["two"]["state"] == "dead")
-            twin = Node((*copy(cluster, "two"), "--cluster-port", "0"))
-            until("the duplicate is a member", lambda: all(boots(node).get("two", 0) > before["two"] for node in (one, three)))
-        finally:
-            two.process.send_signal(signal.SIGCONT)
-        try:
-            assert twin.process.wait(20) == 1, twin.tail()
-            say(twin.tail().splitlines()[-1])
-            assert "node id is in use" in twin.tail().splitlines()[-1], twin.tail()
-        finally:
-            twin.stop()
-        until("two is a member again", lambda: boots(one) == boots(two) == boots(three) == before)

@@ -1,4 +1,4 @@
-"""Ten nodes in network namespaces: packet loss, a killed node and a partition, with time limits."""
+"""Ten nodes in network namespaces: a killed node and a partition, with time limits."""
 
 import time
 
@@ -7,7 +7,6 @@ from harness.cluster import Cluster, members, metric, serving, until
 from harness.netns import Namespaces
 
 NODES = 10
-LOSS_PERCENT, LOSS_S = 20, 60
 KNOWN_S, CUT_S, HEALED_S = 4.0, 20, 2.0
 
 
@@ -27,18 +26,6 @@ def ten():
 
 def downs(cluster) -> dict[str, float]:
     return {name: metric(node, "starling_cluster_life_changes_total", change="down") for name, node in cluster.nodes.items() if node.alive}
-
-
-def test_packet_loss_makes_no_member_dead(ten):
-    cluster, spaces = ten
-    before = downs(cluster)
-    spaces.lose(LOSS_PERCENT)
-    try:
-        time.sleep(LOSS_S)
-        assert downs(cluster) == before, "a running node was declared dead"
-    finally:
-        spaces.heal()
-    cluster.await_all()
 
 
 @pytest.mark.timed

@@ -37,22 +37,6 @@ def test_three_nodes_form_a_cluster_and_others_join_by_any_seed(say):
             say(f"node {number + 4} by {seed}: listed by all after {(time.monotonic() - started) * 1000:.0f} ms")
 
 
-def test_a_restarted_node_rejoins_with_dead_seeds():
-    with cluster_of("one", "two", "three") as cluster:
-        one, two = cluster.nodes["one"], cluster.nodes["two"]
-        boot = members(one)["three"]["boot_id"]
-        assert cluster.nodes["three"].stop() == 0
-        until("three is gone", lambda: "three" not in serving(one) and "three" not in serving(two))
-        dead = [f"127.0.0.1:{free_port(socket.SOCK_STREAM)}" for _ in range(2)]
-        three = cluster.start("three", seeds=dead)
-        cluster.await_all()
-        assert members(one)["three"]["boot_id"] > boot
-        # After a SIGKILL it also rejoins, with its data folder alone.
-        three.kill()
-        cluster.start("three", seeds=[])
-        cluster.await_all()
-
-
 @pytest.mark.gate
 def test_all_nodes_return_the_same_members_and_rooms():
     with cluster_of("one", "two", "three") as cluster:

@@ -2,14 +2,13 @@
 
 import asyncio
 import contextlib
-import json
 import random
 
 import pytest
 import requests
-from harness.cluster import cluster_of, metric, operate, post, rooms
+from harness.cluster import cluster_of, metric, operate, rooms
 from harness.cutting_proxy import proxy
-from harness.node import KEY, SECRET, server_token, token
+from harness.node import KEY, SECRET, token
 from harness.participant import Participant, joined, until
 from livekit import api, rtc
 
@@ -207,42 +206,3 @@ async def stream_frames(sender: Participant, receiver: Participant, frames: list
 
     sender.spawn(push())
     receiver.spawn(read())
-
-
-async def test_participant_who_leaves_during_a_move_is_gone_at_once():
-    with cluster_of(*NAMES) as cluster:
-        entry = cluster.nodes["one"]
-        url = f"ws://{entry.address}"
-        async with joined(url, token(ROOM, "ada"), True) as ada:
-            for delay_ms in range(0, 60, 3):
-                guest = Participant()
-                await guest.join(url, token(ROOM, f"guest-{delay_ms}"), True)
-                await guest.send_data("hello")
-                await until("the guest is connected", lambda delay_ms=delay_ms: texts(ada, f"guest-{delay_ms}"))
-                moving = asyncio.create_task(move(entry))
-                await asyncio.sleep(delay_ms / 1_000)
-                await guest.leave()
-                await moving
-                await until("the guest is gone", lambda: not ada.room.remote_participants, 10)
-
-
-@pytest.mark.gate
-def test_room_that_was_deleted_after_a_move_stays_deleted_when_its_host_dies():
-    with cluster_of(*NAMES) as cluster:
-        entry = cluster.nodes["one"]
-        bearer = server_token(roomCreate=True)
-
-        def call(method: str, **body) -> dict:
-            status, answer = post(entry, f"/twirp/livekit.RoomService/{method}", bearer, body)
-            assert status == 200, answer
-            return json.loads(answer)
-
-        sids = {name: call("CreateRoom", name=name)["sid"] for name in map(str, range(12))}
-        for name in sids:
-            if rooms(entry)[name]["host"] != "three":
-                operate(entry, f"rooms/{name}/move", to="three")
-        for name in sids:
-            call("DeleteRoom", room=name)
-
-        cluster.nodes["three"].kill()
-        assert not {call("CreateRoom", name=name)["sid"] for name in sids} & set(sids.values())

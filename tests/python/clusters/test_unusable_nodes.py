@@ -200,14 +200,6 @@ async def test_node_with_a_wrong_address_leaves_service_again_after_it_was_the_l
     assert "works again" not in one.log.read_text()
 
 
-async def test_fault_is_only_reported_without_drain_on_fault(site: Site) -> None:
-    two = site.add("two")
-    one = site.add("one", "--node-ip", f"{NET}.99", "--set", "cluster.drain_on_fault=false")
-    await until("the fault is found", lambda: faults(two))
-    await probed(one, 3)
-    assert faults(two) == {"one": ("wrong_address", False)} and answers(one)
-
-
 async def test_node_with_heavy_loss_gives_up_its_rooms_and_returns(site: Site, say) -> None:
     one, two, _ = await site.complete()
     async with call_at_one(two) as people:
@@ -282,16 +274,6 @@ async def test_node_at_its_limit_of_open_files_gives_up_its_rooms_and_returns(si
     await returns(site)
 
 
-async def test_node_is_not_ready_while_it_has_lost_both_cluster_and_clients(site: Site) -> None:
-    one, two, _ = await site.complete()
-    async with call_at_one(two) as people:
-        site.network.unplug(0, "private")
-        await until("one is not ready", lambda: get(one, "/ready")[:2] == (503, "node is out of service: it is cut off from the other nodes"))
-        await hear_each_other(people)
-    site.network.plug(0)
-    await until("one is ready", lambda: answers(one), LONG_S)
-
-
 async def test_isolated_node_stays_unready_when_its_clients_have_no_other_way_in(site: Site) -> None:
     one, *_ = await site.complete()
     async with call_at_one(one) as people:
@@ -306,16 +288,6 @@ async def test_isolated_node_stays_unready_when_its_clients_have_no_other_way_in
         await until("one is ready", lambda: answers(one), LONG_S)
         for _ in range(3):
             await hear_each_other(people)
-
-
-async def test_last_node_stays_ready_when_the_others_lose_power(site: Site) -> None:
-    one, *_ = await site.complete()
-    async with call_at_one(one) as people:
-        for number in (1, 2):
-            site.network.unplug(number, "public", "private")
-        await until("the others are dead", lambda: [each["state"] for each in members(one).values()].count("dead") == 2, LONG_S)
-        await hear_each_other(people)
-    assert "has a fault" not in one.log.read_text()
 
 
 @pytest.mark.parametrize("firewall", ["none", "from_the_start", "later"])

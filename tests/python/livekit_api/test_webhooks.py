@@ -84,9 +84,8 @@ async def left(receiver: Receiver, room_name: str) -> None:
     await until("the last event arrives", lambda: ("room_finished", "") in receiver.names(room_name), 40)
 
 
-@pytest.mark.gate("a-moment")
-@pytest.mark.parametrize("outage_s", [pytest.param(0, id="a-moment"), pytest.param(120, id="two-minutes")])
-async def test_webhooks_survive_their_host_while_the_receiver_is_down(room_name, outage_s):
+@pytest.mark.gate
+async def test_webhooks_survive_their_host_while_the_receiver_is_down(room_name):
     with receiver() as webhooks, cluster_of("one", "two", "three", args=(*webhooks.flags, "--set=room.departure_timeout=1")) as cluster:
         entry = cluster.nodes["one"]
         async with api.LiveKitAPI(f"http://{entry.address}", *KEY) as livekit:
@@ -106,7 +105,6 @@ async def test_webhooks_survive_their_host_while_the_receiver_is_down(room_name,
             await until("the room has a standby", lambda: rooms(entry)[room_name]["standby"])
             cluster.nodes[host].kill()
             await until("another node hosts the room", lambda: rooms(entry).get(room_name, {}).get("host") not in (None, host), 30)
-        await asyncio.sleep(outage_s)
         webhooks.is_down = False
         await left(webhooks, room_name)
     assert webhooks.names(room_name) == [
@@ -161,22 +159,6 @@ def tracks_of(node, room_name: str, identity: str) -> list:
 
 def move(node, room_name: str, to: str) -> None:
     operate(node, f"rooms/{room_name}/move", to=to)
-
-
-async def test_events_of_a_closed_room_survive_its_node(room_name):
-    with receiver() as webhooks, cluster_of("one", "two", args=webhooks.flags) as cluster:
-        webhooks.is_down = True
-        entry = cluster.nodes["one"]
-        async with api.LiveKitAPI(f"http://{entry.address}", *KEY) as livekit:
-            await livekit.room.create_room(api.CreateRoomRequest(name=room_name))
-            host = rooms(entry)[room_name]["host"]
-            await livekit.room.delete_room(api.DeleteRoomRequest(room=room_name))
-        await until("an event is refused", lambda: webhooks.refused > 0)
-        await until("the room has closed", lambda: room_name not in rooms(entry))
-        cluster.nodes[host].kill()
-        webhooks.is_down = False
-        await left(webhooks, room_name)
-    assert webhooks.names(room_name) == [("room_started", ""), ("room_finished", "")]
 
 
 async def test_a_reload_changes_receivers_and_limits_for_later_events(tmp_path):

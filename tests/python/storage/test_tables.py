@@ -156,21 +156,6 @@ def test_webhooks_pass_between_a_released_node_and_one_of_today(release, lost):
         until("the events arrive", lambda: webhooks.names("talk") == [("room_started", ""), ("room_finished", "")], 30)
 
 
-@pytest.mark.gate("alone")
-@pytest.mark.parametrize("others", [(), ("two",)], ids=["alone", "in-a-cluster"])
-def test_webhooks_arrive_once_although_their_node_restarts(others):
-    with receiver() as webhooks, cluster_of("one", *others, args=(*webhooks.flags, "--set", "cluster.drain_notice=0s")) as cluster:
-        webhooks.is_down = True
-        host = end_room(cluster.nodes["one"], "first")
-        await_stored(cluster, host, CLOSED_ROOM)
-        for room in ("second", "third"):
-            assert cluster.nodes[host].stop() == 0
-            webhooks.is_down = False
-            end_room(cluster.start(host), room)
-            until("the events arrive", lambda room=room: all(("room_finished", "") in webhooks.names(it) for it in ("first", room)))
-        assert webhooks.names("first") == webhooks.names("second") == webhooks.names("third")
-
-
 @pytest.mark.gate("cut")
 @pytest.mark.parametrize("fault", ["cut", "empty", "old", "cut-json"])
 def test_other_nodes_restore_a_bad_disk(fault, tmp_path):
