@@ -44,8 +44,8 @@ use tokio::sync::watch;
 pub struct EgressFilter {
     /// The room's name; empty = any.
     pub room: RoomName,
-    /// The recording's id; empty = any.
-    pub id: String,
+    /// The recording's id.
+    pub id: Option<String>,
     /// Only recordings that have not ended.
     pub active: bool,
     /// Only recordings that the catalog of objects may lack.
@@ -247,7 +247,7 @@ impl Egress {
     /// [`EgressError`] for an unknown recording, and one that has not failed.
     pub async fn retry_recording(&self, id: &str) -> Result<(), EgressError> {
         // A node may still have the failure of a recording that another one has retried.
-        let filter = EgressFilter { id: id.into(), ..EgressFilter::default() };
+        let filter = EgressFilter::of_id(id);
         let status = self.recordings(&filter).await?.pop().ok_or(EgressError::Unknown)?.status();
         if status != EgressStatus::EgressFailed {
             return Err(EgressError::Over { status: status.as_str_name(), action: "retried" });
@@ -296,7 +296,7 @@ impl Egress {
     /// # Errors
     /// [`EgressError`] for an unknown recording and one that has not ended, and if the bucket or a living node has not deleted it.
     pub async fn delete_recording(&self, id: &str) -> Result<(), EgressError> {
-        let filter = EgressFilter { id: id.into(), ..EgressFilter::default() };
+        let filter = EgressFilter::of_id(id);
         let info = self.recordings(&filter).await?.pop().ok_or(EgressError::Unknown)?;
         if info.status() < EgressStatus::EgressComplete {
             return Err(EgressError::Running(info.status().as_str_name()));

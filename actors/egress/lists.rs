@@ -21,7 +21,7 @@ impl Egress {
     /// # Errors
     /// [`Unavailable`] if a living node does not answer, or if the answer depends on data that this node has not read yet.
     pub async fn recordings(&self, filter: &EgressFilter) -> Result<Vec<lk::EgressInfo>, Unavailable> {
-        if filter.active || !filter.id.is_empty() {
+        if filter.active || filter.id.is_some() {
             let found = self.known_recordings(filter).await?;
             if filter.active || !found.is_empty() {
                 return Ok(found);
@@ -81,8 +81,8 @@ impl Egress {
         found.retain(|info| !objects.catalog().is_deleted(&info.egress_id));
 
         let mut latest: BTreeMap<_, _> = found.into_iter().map(|info| (info.egress_id.clone(), info)).collect();
-        let archived: Vec<_> = if !filter.id.is_empty() {
-            objects.catalog().get(&filter.id).and_then(Entry::egress).into_iter().collect()
+        let archived: Vec<_> = if let Some(id) = &filter.id {
+            objects.catalog().get(id).and_then(Entry::egress).into_iter().collect()
         } else if filter.active || filter.skips_archive {
             latest.keys().filter_map(|id| objects.catalog().get(id)?.egress()).collect()
         } else if filter.room.is_empty() {
@@ -106,9 +106,15 @@ impl Egress {
 }
 
 impl EgressFilter {
+    /// The recording with this id; none if it is empty.
+    #[must_use]
+    pub fn of_id(id: &str) -> Self {
+        Self { id: Some(id.into()), ..Self::default() }
+    }
+
     fn matches(&self, info: &lk::EgressInfo) -> bool {
         (self.room.is_empty() || info.room_name == self.room)
-            && (self.id.is_empty() || info.egress_id == self.id)
+            && self.id.as_ref().is_none_or(|id| info.egress_id == *id)
             && (!self.active || info.status() < EgressStatus::EgressComplete)
     }
 }

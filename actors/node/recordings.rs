@@ -78,7 +78,7 @@ impl Rooms {
     /// # Errors
     /// [`EgressError`] for an unknown recording, one that has ended, an unknown layout, and a change that the room refuses.
     pub async fn control_recording(&self, id: &str, control: RecordingControl) -> Result<lk::EgressInfo, EgressError> {
-        let filter = EgressFilter { id: id.into(), ..EgressFilter::default() };
+        let filter = EgressFilter::of_id(id);
         let mut info = self.recordings(&filter).await?.pop().ok_or(EgressError::Unknown)?;
         if !matches!(info.status(), EgressStatus::EgressStarting | EgressStatus::EgressActive) {
             return Err(EgressError::Over { status: info.status().as_str_name(), action: participle(&control) });

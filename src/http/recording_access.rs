@@ -97,7 +97,7 @@ async fn has_entitled_author(state: &HttpState, link: &str, id: &str) -> Result<
         return Ok(false);
     }
 
-    let filter = EgressFilter { id: id.to_owned(), ..EgressFilter::default() };
+    let filter = EgressFilter::of_id(id);
     let recording = state.rooms()?.recordings(&filter).await?.pop().ok_or(Refusal::Unknown("recording"))?;
     let room = main_room_or_self(RoomName::from_ref(&recording.room_name));
     let meeting = state.stored_meetings().await?.get(&room);

@@ -16,7 +16,7 @@ pub(super) fn transcript_state(state: &HttpState, info: &lk::EgressInfo) -> Opti
 
 /// Requests the missing parts of a transcript. The caller has checked the permission.
 pub(super) async fn repeat_transcript(state: &HttpState, id: &str) -> Result<(), Refusal> {
-    let filter = EgressFilter { id: id.to_owned(), ..EgressFilter::default() };
+    let filter = EgressFilter::of_id(id);
     state.rooms()?.recordings(&filter).await?.pop().ok_or(Refusal::Unknown("recording"))?;
     state.rooms()?.egress().repeat_transcript(id).await.map_err(|error| match error {
         TranscriptError::Unavailable(error) => error.into(),

@@ -136,7 +136,7 @@ impl Egress {
     }
 
     async fn is_over(&self, id: &str) -> bool {
-        let found = self.recordings(&EgressFilter { id: id.to_owned(), ..EgressFilter::default() }).await;
+        let found = self.recordings(&EgressFilter::of_id(id)).await;
         found.is_ok_and(|found| found.first().is_some_and(|info| info.status() >= EgressStatus::EgressEnding))
     }
 }

@@ -138,7 +138,7 @@ async fn control(
 ) -> Result<lk::EgressInfo, TwirpError> {
     // A token for all rooms needs no search for the recording.
     if caller.may(Action::Record, Object::Room(&"".into())).is_err() {
-        let found = rooms.recordings(&EgressFilter { id: id.to_owned(), ..EgressFilter::default() }).await?;
+        let found = rooms.recordings(&EgressFilter::of_id(id)).await?;
         let recording = found.into_iter().next().unwrap_or_default();
         caller.may(Action::Record, Object::Recording(recording_facts(&recording)))?;
     }
@@ -153,6 +153,7 @@ async fn list(
     let lk::ListEgressRequest { room_name: room, egress_id: id, active, .. } = request;
     caller.may(Action::Record, Object::Room(RoomName::from_ref(&room)))?;
 
+    let id = Some(id).filter(|id| !id.is_empty());
     let mut items = rooms.recordings(&EgressFilter { room: room.into(), id, active, skips_archive: false }).await?;
     items.retain(|info| caller.may(Action::Record, Object::Recording(recording_facts(info))).is_ok());
     Ok(lk::ListEgressResponse { items: items.into_iter().map(reported).collect(), next_page_token: None })

@@ -250,5 +250,5 @@ fn progress(work: &[(RecordingWork, String)]) -> (Option<u8>, Option<u32>) {
 
 /// The recording with this id.
 pub(super) async fn find(rooms: &Rooms, id: &str) -> Result<Option<lk::EgressInfo>, Refusal> {
-    Ok(rooms.recordings(&EgressFilter { id: id.to_owned(), ..EgressFilter::default() }).await?.pop())
+    Ok(rooms.recordings(&EgressFilter::of_id(id)).await?.pop())
 }
