@@ -264,6 +264,7 @@ impl RoomCall {
                 | Self::RemoveParticipant { .. }
                 | Self::Disconnect { .. }
                 | Self::MoveParticipant { .. }
+                | Self::Record { .. }
         )
     }
 
