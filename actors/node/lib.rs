@@ -29,6 +29,7 @@ mod rooms;
 mod server_api;
 mod session_reattach;
 mod stalls;
+mod start;
 mod subrooms;
 #[cfg(test)]
 mod tests;

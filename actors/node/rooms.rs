@@ -1,38 +1,32 @@
-//! Interface of the rooms for the rest of the program: starts and stops their actors, and finds the host of a room.
+//! Interface of the rooms for the rest of the program: stops their actors, and finds the host of a room.
 
-use crate::config::NodeConfig;
 use crate::drain::DrainController;
 use crate::load_history::LoadHistory;
 use crate::overload::Overload;
 use crate::relay::{Relay, RetryReason};
-use crate::room_logs::{self, RoomLogs};
+use crate::room_logs::RoomLogs;
 use crate::stalls::Stalls;
-use crate::{breakouts, colocation, operator, relay, stalls};
-use futures_util::future::BoxFuture;
+use crate::{operator, relay};
 use parking_lot::Mutex;
 use ractor::ActorRef;
 use starling_agents::Agents;
 use starling_backhaul::Backhauls;
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::ClusterHandle;
 use starling_egress::Egress;
-use starling_media::command::MediaEvent;
 use starling_media::worker::{MediaPlane, Relocation};
-use starling_objects::{Objects, RunningRooms};
+use starling_objects::Objects;
 use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, RoomHints};
 use starling_protocol::RoomName;
 use starling_protocol::id::NodeId;
 use starling_revocation::Revocations;
 use starling_room_logic::{JoinError, MemberLosses, RoomSettings, RoomsConfig, RoomsSnapshot};
 use starling_rooms::{
-    LocalRooms, PLACEMENT_TIMEOUT, PlacementMessage, RelocateError, RoomActors, RoomMessage, RoomsArguments,
-    StartError, SupervisorMessage,
+    LocalRooms, PLACEMENT_TIMEOUT, PlacementMessage, RelocateError, RoomActors, RoomMessage, SupervisorMessage,
 };
 use starling_runtime::ThisNode;
 use starling_runtime::calls::{Unavailable, ask, ask_within};
 use starling_runtime::clock;
-use starling_runtime::ids::{Ids, Numbers};
 use starling_runtime::journal::Journal;
 use starling_runtime::service::Routes;
 use starling_storage::Storage;
@@ -40,7 +34,7 @@ use starling_webhooks::Webhooks;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{SetOnce, mpsc, watch};
+use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 /// Number of times that [`Rooms::shutdown`] checks for remaining sessions: it waits 2 s at most.
@@ -55,13 +49,13 @@ pub struct Rooms {
     pub(crate) node: ThisNode,
     pub(crate) media: MediaPlane,
     pub(crate) objects: Arc<Objects>,
-    revocations: Arc<Revocations>,
+    pub(crate) revocations: Arc<Revocations>,
     pub(crate) webhooks: Arc<Webhooks>,
     pub(crate) backhauls: Arc<Backhauls>,
     pub(crate) actors: RoomActors,
-    egress: Egress,
-    agents: Agents,
-    storage_task: AbortHandle,
+    pub(crate) egress: Egress,
+    pub(crate) agents: Agents,
+    pub(crate) storage_task: AbortHandle,
     pub(crate) logs: Arc<RoomLogs>,
     /// Hashes of the settings that must be the same on all nodes, by name.
     pub settings: watch::Sender<BTreeMap<String, String>>,
@@ -74,110 +68,6 @@ pub struct Rooms {
 }
 
 impl Rooms {
-    /// Starts all actors and tasks of the rooms.
-    ///
-    /// # Errors
-    /// [`StartError`] if there are no media workers, or an actor does not start.
-    pub fn start(
-        config: impl Into<NodeConfig>,
-        media: MediaPlane,
-        events: mpsc::Receiver<MediaEvent>,
-        cluster: Arc<dyn ClusterHandle>,
-    ) -> BoxFuture<'static, Result<Self, StartError>> {
-        // Boxed, so that the actors are compiled in this crate only, and not again in every crate that starts them.
-        Box::pin(Self::start_actors(config.into(), media, events, cluster))
-    }
-
-    async fn start_actors(
-        config: NodeConfig,
-        media: MediaPlane,
-        events: mpsc::Receiver<MediaEvent>,
-        cluster: Arc<dyn ClusterHandle>,
-    ) -> Result<Self, StartError> {
-        Self::start_with_tables(config, media, events, cluster, |_| {}).await
-    }
-
-    /// Like [`Self::start`]. `start_tables` gets the storage as soon as it is open, so that further tables load beside the catalog.
-    ///
-    /// # Errors
-    /// The same errors as [`Self::start`].
-    pub async fn start_with_tables(
-        config: NodeConfig,
-        media: MediaPlane,
-        events: mpsc::Receiver<MediaEvent>,
-        cluster: Arc<dyn ClusterHandle>,
-        start_tables: impl FnOnce(&Arc<Storage>),
-    ) -> Result<Self, StartError> {
-        if media.worker_count() == 0 {
-            return Err(StartError::NoWorkers);
-        }
-
-        let NodeConfig { rooms: config, egress, storage, objects } = config;
-        let storage = Arc::new(Storage::open(storage)?);
-        let objects = Objects::new(objects, Arc::clone(&storage), Arc::clone(&cluster));
-        let started = Arc::new(SetOnce::new());
-        let node = cluster.view().borrow().me.node_id.clone();
-        let storage_task =
-            tokio::spawn(maintain_storage(Arc::clone(&objects), node, Arc::clone(&started))).abort_handle();
-
-        start_tables(&storage);
-        let config = Arc::new(config);
-        let node = ThisNode::start(Arc::clone(&cluster));
-        let numbers = Numbers::with_track_base(Ids::random().seed());
-        let webhooks =
-            Arc::new(Webhooks::new(Arc::clone(&cluster), Arc::clone(&node.reach), numbers.clone(), &storage));
-        let backhauls = Arc::new(Backhauls::new(Arc::clone(&cluster), media.clone()));
-        let revocations = Revocations::start(Arc::clone(&cluster), &storage).await;
-
-        let actors = RoomActors::start(RoomsArguments {
-            config: Arc::clone(&config),
-            node: node.clone(),
-            media: media.clone(),
-            events,
-            numbers,
-            objects: Arc::clone(&objects),
-            revocations: Arc::clone(&revocations),
-            webhooks: Arc::clone(&webhooks),
-            backhauls: Arc::clone(&backhauls),
-        })
-        .await?;
-
-        let local = &actors.context;
-        let webhook_urls = config.webhook_urls.clone();
-        let egress = Egress::start(egress, node.clone(), Arc::clone(&objects), Arc::clone(local), webhook_urls).await?;
-        let agents = Agents::start(Arc::clone(&config), node.clone(), Arc::clone(local)).await?;
-
-        let rooms = Self {
-            config,
-            node,
-            media,
-            objects,
-            revocations,
-            webhooks,
-            backhauls,
-            actors,
-            egress,
-            agents,
-            storage_task,
-            relay: Arc::new(Relay::new(cluster)),
-            drain_controller: Arc::default(),
-            load_history: Arc::default(),
-            overload: Arc::default(),
-            stalls: Arc::default(),
-            losses: Arc::default(),
-            logs: Arc::default(),
-            settings: watch::Sender::default(),
-        };
-        tokio::spawn(relay::watch::run(rooms.clone()));
-        tokio::spawn(stalls::watch(Arc::downgrade(&rooms.stalls)));
-        tokio::spawn(colocation::run(rooms.clone()));
-        tokio::spawn(breakouts::run(rooms.clone()));
-
-        // The cell is empty: it is set only here.
-        let _ = started.set(rooms.clone());
-        Ok(rooms)
-    }
-
     /// Receives the messages of other nodes, for the rooms and for the services that were started with them.
     pub fn register(&self, routes: &mut Routes) {
         let rooms = Arc::new(self.clone());
@@ -437,29 +327,6 @@ impl Rooms {
             Ok(settings)
         }
     }
-}
-
-async fn maintain_storage(objects: Arc<Objects>, node: NodeId, rooms: Arc<SetOnce<Rooms>>) {
-    let started = Arc::clone(&rooms);
-    let logs = async {
-        let rooms = started.wait().await;
-        let recovery = room_logs::recover(rooms, |name| rooms.list_rooms(vec![name.into()])).await;
-        let recovery = async {
-            recovery.await;
-            // The cell is empty: it is set only here.
-            let _ = rooms.logs.recovered.set(());
-        };
-        tokio::join!(recovery, rooms.logs.run(rooms));
-    };
-
-    let running_rooms: RunningRooms = Box::new(move || {
-        let rooms = rooms.clone();
-        Box::pin(async move {
-            let overview = rooms.wait().await.complete_rooms().await.ok()?;
-            overview.missing.is_empty().then(|| overview.rooms.into_iter().map(|room| room.name).collect())
-        })
-    });
-    tokio::join!(objects.storage.prepare(node.as_str()), objects.run(running_rooms), logs);
 }
 
 pub(crate) fn closing() -> JoinError {
