@@ -6,6 +6,7 @@
 
 mod c_library;
 mod descriptors;
+mod exit;
 mod kernel;
 mod machine;
 mod network;
@@ -17,6 +18,7 @@ mod tcp;
 #[cfg(test)]
 mod tests;
 
-pub use machine::{Exit, Machine, Process};
+pub use exit::Exit;
+pub use machine::{Machine, Process};
 pub use network::{Direction, Header, Protocol};
 pub use simulation::{elapsed, fingerprint, is_simulated, simulate};

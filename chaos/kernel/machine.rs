@@ -1,5 +1,6 @@
 //! Machines and their processes, with the faults that they can have.
 
+use crate::exit::Exit;
 use crate::kernel::{Kernel, Kind, MachineId, MachineState, ProcessId, ProcessState, with};
 use crate::network::{Direction, Header};
 use std::net::Ipv4Addr;
@@ -21,17 +22,6 @@ pub struct Machine(MachineId);
 /// A group of threads with their descriptors. All processes share the memory, and with it all statics.
 #[derive(Clone, Copy, Debug)]
 pub struct Process(ProcessId);
-
-/// The way in which a process has ended.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Exit {
-    /// Its main function has returned.
-    Returned(Result<(), String>),
-    /// Its main function has panicked.
-    Panicked,
-    /// [`Process::kill`].
-    Killed,
-}
 
 impl Machine {
     /// Connects a new machine to the network.

@@ -81,7 +81,7 @@ impl Kernel {
 
         let machine = self.socket(id)?.machine;
         if source.ip().is_unspecified() {
-            let outer = self.machines[machine].address.filter(|_| !to.ip().is_loopback());
+            let outer = if to.ip().is_loopback() { None } else { self.machines[machine].address };
             source.set_ip(outer.unwrap_or(Ipv4Addr::LOCALHOST));
         }
         Ok(source)

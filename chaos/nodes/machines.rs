@@ -93,7 +93,7 @@ impl SimulatedService {
 impl Service for SimulatedService {
     fn start(&mut self, settings: &[String]) -> io::Result<()> {
         let config = node::configure(settings)?;
-        let store = FdStore::of_service().filter(|_| !self.is_duplicate);
+        let store = if self.is_duplicate { None } else { FdStore::of_service() };
         let terminate = Arc::new(Notify::new());
         let terminated = Arc::clone(&terminate);
 

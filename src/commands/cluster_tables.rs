@@ -24,7 +24,8 @@ pub(crate) fn members_table(cluster: &ClusterBody) -> String {
             text(&member.version),
         ]
     });
-    table(&heads, rows.collect()) + &cluster.members.iter().flat_map(problems).collect::<String>()
+    let living = cluster.members.iter().filter(|member| member.state != "dead" && member.state != "left");
+    table(&heads, rows.collect()) + &living.flat_map(problems).collect::<String>()
 }
 
 /// The region, followed by the zone if the node has one.
@@ -51,16 +52,14 @@ fn state(member: &MemberBody) -> &str {
     }
 }
 
-/// Lines about a living member's fault, problems and overload.
+/// Lines about a member's fault, problems and overload.
 fn problems(member: &MemberBody) -> impl Iterator<Item = String> {
-    let has_ended = member.state == "dead" || member.state == "left";
     let fault =
         member.fault.iter().map(|it| (if it.out_of_service { "is out of service" } else { "has a fault" }, &it.why));
     let overload = member.load.iter().filter_map(|load| Some(("is overloaded", load.shedding.as_ref()?)));
     fault
         .chain(overload)
         .chain(member.problems.iter().map(|problem| ("has a problem", &problem.why)))
-        .filter(move |_| !has_ended)
         .map(|(what, why)| format!("{} {what}: {}\n", text(&member.node_id), text(why)))
 }
 

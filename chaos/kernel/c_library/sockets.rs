@@ -77,7 +77,8 @@ replace! {
         change_object(socket, |kernel, id| {
             let socket = kernel.socket(id)?;
             let is_down = matches!(&socket.role, Role::Connection(connection) if connection.phase != Phase::Open);
-            write_address(socket.peer.filter(|_| !is_down).ok_or(libc::ENOTCONN)?, address, length);
+            let peer = if is_down { None } else { socket.peer };
+            write_address(peer.ok_or(libc::ENOTCONN)?, address, length);
             Ok(())
         })
     }

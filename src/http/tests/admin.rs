@@ -33,7 +33,7 @@ async fn cluster_and_rooms_have_the_documented_fields() {
     let ada = join.participant.expect("a participant");
     let rooms = json!({"missing": [], "rooms": [{
         "name": "r", "sid": join.room.expect("a room").sid, "host": "two", "epoch": 1, "standby": null, "exceeds_standby": false,
-        "participants": [{"identity": "ada", "sid": ada.sid, "name": "Ada", "state": "JOINING", "entry": "one", "connected": true,
+        "participants": [{"identity": "ada", "sid": ada.sid, "name": "Ada", "state": "JOINED", "entry": "one", "connected": true,
             "tracks": 0, "subscriptions": 0, "joined_at_ms": ada.joined_at_ms}],
         "recordings": [],
     }]});

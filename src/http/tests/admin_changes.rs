@@ -81,7 +81,7 @@ async fn recordings_are_started_stopped_and_deleted() {
     let record = async || {
         let (status, begun) = post(&server, "rooms/r/record").await;
         assert_eq!(status, 200, "{begun}");
-        begun["egress_id"].as_str().expect("an id").to_owned()
+        begun["id"].as_str().expect("an id").to_owned()
     };
     let order = async |id: &str, action: &str| post(&server, &format!("recordings/{id}/{action}")).await;
 
@@ -92,9 +92,12 @@ async fn recordings_are_started_stopped_and_deleted() {
     assert_eq!([order(&id, "pause").await.0, order(&id, "stop").await.0], [200, 200]);
     assert_ne!(record().await, id, "a stopped recording does not count");
 
-    assert_eq!(order("EG_old", "stop").await, (409, json!("egress with status EGRESS_COMPLETE cannot be stopped")));
-    assert_eq!([order("EG_old", "resume").await.0, order("EG_x", "retry").await.0], [409, 404]);
-    assert_eq!([order("EG_old", "delete").await.0, order("EG_x", "delete").await.0], [200, 404]);
+    assert_eq!(
+        order("EG_oldoldoldold", "stop").await,
+        (409, json!("egress with status EGRESS_COMPLETE cannot be stopped"))
+    );
+    assert_eq!([order("EG_oldoldoldold", "resume").await.0, order("EG_x", "retry").await.0], [409, 404]);
+    assert_eq!([order("EG_oldoldoldold", "delete").await.0, order("EG_x", "delete").await.0], [200, 404]);
 }
 
 #[tokio::test]

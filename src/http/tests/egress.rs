@@ -8,7 +8,7 @@ fn recorder(room_record: bool) -> String {
     format!("Authorization: Bearer {}\r\n", sign(&claims, "devkey", &Secret::new("secret")).expect("token"))
 }
 
-/// A node with `ada` in the room `r`, and the finished recording `EG_old`.
+/// A node with `ada` in the room `r`, and the finished recording `EG_oldoldoldold`.
 async fn with_meeting() -> (Server, Client) {
     let server = server(|_| {}).await;
     let (ada, _) = server.join(&participant("ada", "r"), "").await;
@@ -52,7 +52,7 @@ async fn egress_calls_need_the_record_grant_and_return_twirp_errors() {
     assert_eq!(call(&server, "UpdateLayout", &may, &running).await.1["room_composite"]["layout"], "speaker");
 
     let refused = [
-        ("StopEgress", "{\"egress_id\": \"EG_old\"}", 412, "failed_precondition"),
+        ("StopEgress", "{\"egress_id\": \"EG_oldoldoldold\"}", 412, "failed_precondition"),
         ("StopEgress", "{\"egress_id\": \"EG_x\"}", 404, "not_found"),
         ("StopEgress", "{\"egress_id\": 7}", 400, "malformed"),
         (
@@ -62,9 +62,11 @@ async fn egress_calls_need_the_record_grant_and_return_twirp_errors() {
             "invalid_argument",
         ),
         ("UpdateStream", "{}", 404, "not_found"),
-        ("UpdateLayout", "{\"egress_id\": \"EG_old\", \"layout\": \"speaker\"}", 412, "failed_precondition"),
+        ("StopEgress", "{}", 404, "not_found"),
+        ("starling.Egress/PauseEgress", "{}", 404, "not_found"),
+        ("UpdateLayout", "{\"egress_id\": \"EG_oldoldoldold\", \"layout\": \"speaker\"}", 412, "failed_precondition"),
         ("Sing", "{}", 404, "bad_route"),
-        ("starling.Egress/PauseEgress", "{\"egress_id\": \"EG_old\"}", 412, "failed_precondition"),
+        ("starling.Egress/PauseEgress", "{\"egress_id\": \"EG_oldoldoldold\"}", 412, "failed_precondition"),
         ("starling.Egress/StopEgress", "{\"egress_id\": \"EG_new\"}", 404, "bad_route"),
     ];
 
@@ -77,15 +79,19 @@ async fn egress_calls_need_the_record_grant_and_return_twirp_errors() {
 #[tokio::test]
 async fn recording_is_downloaded_whole_or_in_part() {
     let (server, _ada) = with_meeting().await;
-    assert_eq!(server.ask("GET", "/recordings/EG_old", "", "").await.0, 401);
+    assert_eq!(server.ask("GET", "/recordings/EG_oldoldoldold", "", "").await.0, 401);
     let may = recorder(true);
-    let (status, head, body) = server.ask("GET", "/recordings/EG_old", &may, "").await;
+    let (status, head, body) = server.ask("GET", "/recordings/EG_oldoldoldold", &may, "").await;
     assert_eq!((status, body.as_str()), (200, "0123456789"), "{head}");
 
-    let (status, head, body) = server.ask("GET", "/recordings/EG_old", &format!("{may}Range: bytes=3-8\r\n"), "").await;
+    let (status, head, body) =
+        server.ask("GET", "/recordings/EG_oldoldoldold", &format!("{may}Range: bytes=3-8\r\n"), "").await;
     assert_eq!((status, body.as_str()), (206, "345678"));
     assert!(head.to_ascii_lowercase().contains("content-range: bytes 3-8/10"), "{head}");
-    assert_eq!(server.ask("GET", "/recordings/EG_old", &format!("{may}Range: bytes=10-\r\n"), "").await.0, 416);
+    assert_eq!(
+        server.ask("GET", "/recordings/EG_oldoldoldold", &format!("{may}Range: bytes=10-\r\n"), "").await.0,
+        416
+    );
     assert_eq!(server.get("/recordings/EG_unknown", &may).await, (404, "no such recording".into()));
 
     let (status, why) = server.get(&format!("/recordings/{}", start(&server).await), &may).await;
@@ -124,8 +130,8 @@ async fn token_for_one_room_controls_only_recordings_of_that_room() {
         assert_eq!(call(&server, method, &of("x"), body).await.0, other, "{method} {body}, of another room");
     }
 
-    assert_eq!(server.ask("GET", "/recordings/EG_old", &of("r"), "").await.0, 200);
-    assert_eq!(server.ask("GET", "/recordings/EG_old", &of("x"), "").await.0, 404);
+    assert_eq!(server.ask("GET", "/recordings/EG_oldoldoldold", &of("r"), "").await.0, 200);
+    assert_eq!(server.ask("GET", "/recordings/EG_oldoldoldold", &of("x"), "").await.0, 404);
 }
 
 #[tokio::test]
@@ -141,28 +147,29 @@ async fn recording_is_watched_by_link_without_a_token() {
         let video = VideoGrants { room_record: true, only_room: true, room: room.into(), ..VideoGrants::default() };
         format!("Authorization: Bearer {}\r\n", changed(|claims| claims.video = video))
     };
-    assert_eq!(link("EG_old", "", "{}").await.0, 401);
-    assert_eq!(link("EG_old", &recorder(false), "{}").await.0, 403);
-    assert_eq!(link("EG_old", &of("x"), "{}").await.0, 404, "of another room");
-    assert_eq!(link("EG_old", &of("r"), "{\"expires_s\": 0}").await.0, 400);
+    assert_eq!(link("EG_oldoldoldold", "", "{}").await.0, 401);
+    assert_eq!(link("EG_oldoldoldold", &recorder(false), "{}").await.0, 403);
+    assert_eq!(link("EG_oldoldoldold", &of("x"), "{}").await.0, 404, "of another room");
+    assert_eq!(link("EG_oldoldoldold", &of("r"), "{\"expires_s\": 0}").await.0, 400);
 
-    let (status, answer) = link("EG_old", &of("r"), "{}").await;
+    let (status, answer) = link("EG_oldoldoldold", &of("r"), "{}").await;
     assert_eq!(status, 200, "{answer}");
     let path = answer["path"].as_str().expect("a path");
     assert!(answer["url"].as_str().expect("a URL").ends_with(path), "{answer}");
     assert_eq!(server.ask("GET", path, "", "").await.0, 200);
 
-    let query = path.strip_prefix("/r/EG_old/").expect("the id, then the link");
+    let query = path.strip_prefix("/r/EG_oldoldoldold/").expect("the id, then the link");
     let (status, _, body) =
-        server.ask("GET", &format!("/recordings/EG_old?link={query}"), "Range: bytes=3-8\r\n", "").await;
+        server.ask("GET", &format!("/recordings/EG_oldoldoldold?link={query}"), "Range: bytes=3-8\r\n", "").await;
     assert_eq!((status, body.as_str()), (206, "345678"));
 
-    let (status, _, body) = server.ask("GET", &format!("/recordings/EG_old/status?link={query}"), "", "").await;
+    let (status, _, body) =
+        server.ask("GET", &format!("/recordings/EG_oldoldoldold/status?link={query}"), "", "").await;
     let progress: serde_json::Value = serde_json::from_str(&body).expect("JSON");
     assert_eq!((status, &progress["room"], &progress["status"]), (200, &json!("r"), &json!("EGRESS_COMPLETE")));
 
-    for path in ["/recordings/EG_x", "/recordings/EG_x/status", "/recordings/EG_old/status"] {
-        let query = if path.contains("EG_old") { "x" } else { query };
+    for path in ["/recordings/EG_x", "/recordings/EG_x/status", "/recordings/EG_oldoldoldold/status"] {
+        let query = if path.contains("EG_oldoldoldold") { "x" } else { query };
         assert_eq!(server.ask("GET", &format!("{path}?link={query}"), "", "").await.0, 401, "{path}");
     }
 }

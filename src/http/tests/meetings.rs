@@ -211,7 +211,8 @@ async fn login_of_the_meeting_page_is_valid_for_nothing_else() {
 
     let expected = json!({
         "access": "login", "passwords": true, "openid": false, "user": "ada", "problem": null, "title": null, "viewer": false,
-        "calendar": false, "demo": false, "kept": null, "next_start": null, "key_check": null,
+        "calendar": false, "demo": false, "next_start": null, "key_check": null,
+        "kept": { "attendance_s": 7_776_000, "content_s": null, "files_s": 86_400, "recordings_s": 0 },
         "brand": { "name": "Starling", "logo": null, "color": null, "privacy_url": null, "imprint_url": null, "help_url": null },
     });
     assert_eq!(serde_json::from_str::<serde_json::Value>(&session).expect("JSON"), expected);

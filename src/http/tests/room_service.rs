@@ -29,14 +29,7 @@ async fn call(server: &Server, method: &str, headers: &str, body: &Value) -> (u1
 #[tokio::test]
 async fn room_service_needs_the_grant_of_each_method() {
     let server = server(|_| {}).await;
-    let (mut ada, _) = server.join(&participant("ada", "r"), "").await;
-    let microphone = lk::AddTrackRequest { cid: "microphone".into(), ..Default::default() };
-    ada.send(binary(lk::signal_request::Message::AddTrack(microphone))).await.expect("sent");
-    let track = response_of(&mut ada, |message| match message {
-        lk::signal_response::Message::TrackPublished(published) => published.track,
-        _ => None,
-    })
-    .await;
+    let _ada = server.join(&participant("ada", "r"), "").await;
 
     let other = authorization(VideoGrants {
         room_admin: true,
@@ -50,7 +43,7 @@ async fn room_service_needs_the_grant_of_each_method() {
         ("ListRooms", json!({})),
         ("ListParticipants", json!({"room": "r"})),
         ("GetParticipant", json!({"room": "r", "identity": "ada"})),
-        ("MutePublishedTrack", json!({"room": "r", "identity": "ada", "track_sid": track.sid, "muted": true})),
+        ("MutePublishedTrack", json!({"room": "r", "identity": "ada", "track_sid": "TR_x", "muted": true})),
         ("UpdateParticipant", json!({"room": "r", "identity": "ada"})),
         ("UpdateSubscriptions", json!({"room": "r", "identity": "ada"})),
         ("SendData", json!({"room": "r"})),
@@ -63,7 +56,8 @@ async fn room_service_needs_the_grant_of_each_method() {
             assert_eq!((status, &error["code"]), (401, &json!("unauthenticated")), "{method}");
         }
         let (status, answer) = call(&server, method, &administrator(), &body).await;
-        assert_eq!(status, 200, "{method}: {answer}");
+        // Ada has no track.
+        assert_eq!(status, if method == "MutePublishedTrack" { 404 } else { 200 }, "{method}: {answer}");
     }
 }
 

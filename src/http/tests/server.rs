@@ -164,11 +164,11 @@ impl Server {
         self.rooms().create_room(request).await.expect("a room");
     }
 
-    /// Stores the finished recording `EG_old` of the room `r`, whose file has the bytes `0123456789`.
+    /// Stores the finished recording `EG_oldoldoldold` of the room `r`, whose file has the bytes `0123456789`.
     pub(super) async fn store_recording(&self) {
         let file = lk::FileInfo { filename: "old.mp4".into(), size: 10, ..Default::default() };
         let info = lk::EgressInfo {
-            egress_id: "EG_old".into(),
+            egress_id: "EG_oldoldoldold".into(),
             room_name: "r".into(),
             status: lk::EgressStatus::EgressComplete.into(),
             started_at: (clock::now_s() - 60) * 1_000_000_000,

@@ -15,7 +15,7 @@ async fn deaths(site: &Site) -> Vec<Value> {
 
 async fn boot(site: &Site, node: usize, member: usize) -> Option<u64> {
     let member = site.member(node, member).await;
-    member["boot_id"].as_u64().filter(|_| member["state"] == "serving")
+    if member["state"] == "serving" { member["boot_id"].as_u64() } else { None }
 }
 
 #[test]
