@@ -5,6 +5,7 @@ use super::cluster::list;
 use super::error::ConfigError;
 use super::users::check_users;
 use serde::{Deserialize, Serialize};
+use starling_access::AccessMode;
 use starling_protocol::keys::Secret;
 
 /// Longest validity of a login, seconds: 30 days.
@@ -25,6 +26,17 @@ pub enum MeetingAccess {
     Link,
     /// Everybody logs in.
     Login,
+}
+
+impl From<MeetingAccess> for AccessMode {
+    fn from(access: MeetingAccess) -> Self {
+        match access {
+            MeetingAccess::Off => Self::Off,
+            MeetingAccess::Open => Self::Open,
+            MeetingAccess::Link => Self::Link,
+            MeetingAccess::Login => Self::Login,
+        }
+    }
 }
 
 /// A user of the meeting page with a password.

@@ -113,6 +113,14 @@ pub enum RoleDecision {
     HostIfFirstOrReturning,
 }
 
+impl AccessMode {
+    /// Whether every user who has logged in is a host of all meetings.
+    #[must_use]
+    pub fn makes_all_users_hosts(self, is_private: bool) -> bool {
+        !is_private && self != Self::Login
+    }
+}
+
 impl Applicant {
     /// Checks that login and link suffice for the meeting.
     ///
@@ -165,6 +173,13 @@ impl Applicant {
         has_typed_name && venue.is_private && !venue.is_taken && !venue.is_breakout_room
     }
 
+    /// Whether the applicant may have the link of a meeting's whole series, which outlasts other links.
+    #[must_use]
+    pub fn covers_series(self, venue: &Venue, has_link_of_series: bool) -> bool {
+        let is_browser = matches!(self, Self::Browser { .. });
+        is_browser && (has_link_of_series || venue.access == AccessMode::Open || self.enters_by_login(venue))
+    }
+
     /// Whether the login alone admits the applicant.
     #[must_use]
     pub fn enters_by_login(self, venue: &Venue) -> bool {
@@ -176,7 +191,7 @@ impl Applicant {
     #[must_use]
     pub fn is_host_by_login(self, venue: &Venue) -> bool {
         let Self::Browser { login: Some(relation), .. } = self else { return false };
-        let are_all_users_hosts = !venue.is_private && venue.access != AccessMode::Login;
+        let are_all_users_hosts = venue.access.makes_all_users_hosts(venue.is_private);
         let is_entitled = relation != Relation::Colleague || are_all_users_hosts || self.opens_meeting(venue);
         is_entitled && !venue.is_foreign()
     }
@@ -270,6 +285,19 @@ mod tests {
         let breakout = Venue { is_breakout_room: true, ..private() };
         let refusals = [Err(BreakoutRoom), Err(LinkRequired), Err(BreakoutRoom)];
         assert_eq!(roles(COLLEAGUE, ShownLink::Missing, breakout), refusals);
+    }
+
+    #[test]
+    fn a_link_for_one_day_does_not_lead_to_the_series() {
+        let covers = |applicant: Applicant, is_of_series| {
+            [Open, Link, Login].map(|access| applicant.covers_series(&Venue { access, ..private() }, is_of_series))
+        };
+        let guest = Applicant::Browser { login: None, link: GUEST_LINK };
+
+        assert_eq!(covers(guest, false), [true, false, false]);
+        assert_eq!(covers(guest, true), [true; 3]);
+        assert_eq!(covers(Applicant::Browser { login: COLLEAGUE, link: GUEST_LINK }, false), [true, false, true]);
+        assert_eq!(covers(Applicant::Visitor { is_host: Some(true), realm: JITSI }, false), [false; 3]);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Host tokens of users who were co-owners of a meeting and no longer are.
 
-use crate::config::MeetingAccess;
 use crate::http::state::HttpState;
+use starling_access::AccessMode;
 use starling_erasure::meeting_of;
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
 use starling_protocol::token::Claims;
@@ -25,5 +25,5 @@ pub(super) fn is_token_of_former(state: &HttpState, claims: &Claims, unused_host
 /// Whether a user is a host of every meeting, and so loses nothing with a co-ownership.
 pub(crate) fn are_all_users_hosts(state: &HttpState) -> bool {
     let config = &state.meetings.config;
-    !config.private && config.access != MeetingAccess::Login
+    AccessMode::from(config.access).makes_all_users_hosts(config.private)
 }

@@ -16,8 +16,8 @@ use starling_stored_meetings::{Change, SeenRoom, StoredMeeting};
 
 /// The answer to `attendance/recorded`.
 #[derive(Deserialize)]
-struct Recorded {
-    report: Report,
+pub(super) struct Recorded {
+    pub(super) report: Report,
 }
 
 /// Changes the meeting of a room. If the room has none, it gets one that belongs to `owner`, without a running room of other people.

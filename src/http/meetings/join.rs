@@ -1,7 +1,7 @@
 //! `POST /meet/join`: a token for a link, for a login, or for everybody, as `meetings.access` says.
 
 use super::breakouts;
-use super::claim::{change_or_claim, claim};
+use super::claim::{Recorded, change_or_claim, claim};
 use super::link_check::{check_link, check_series};
 use super::login::{MeetingUser, user};
 use super::refusal::MeetingRefusal;
@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use starling_access::Role;
 use starling_access::identity::{Browser, random_identity};
-use starling_access::{AccessMode, Alias, Applicant, EntryRefusal, Relation, RoleDecision, ShownLink, User, Venue};
+use starling_access::{Alias, Applicant, EntryRefusal, Relation, RoleDecision, ShownLink, User, Venue};
 use starling_audit::{AuditAction, AuditEvent, actor_of};
 use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_integrations::jitsi::{self, Visitor};
@@ -213,12 +213,7 @@ async fn venue(state: &HttpState, room: &RoomName) -> Result<(Venue, Option<Stor
     let is_reserved = meeting.as_ref().is_some_and(StoredMeeting::is_reserved);
     let running = if room.is_empty() || is_reserved { None } else { running_meeting(state, room).await? };
     let venue = Venue {
-        access: match config.access {
-            MeetingAccess::Off => AccessMode::Off,
-            MeetingAccess::Open => AccessMode::Open,
-            MeetingAccess::Link => AccessMode::Link,
-            MeetingAccess::Login => AccessMode::Login,
-        },
+        access: config.access.into(),
         is_of_application: is_meeting_room(room),
         is_breakout_room: main.is_some(),
         is_private: config.private,
@@ -242,7 +237,8 @@ pub(super) async fn entitlement_by_jwt(
     let (venue, _) = venue(state, room).await?;
     let applicant = Applicant::Visitor { is_host: visitor.is_host, realm: visitor.realm };
     applicant.admit(&venue)?;
-    Ok(Entitlement { applicant, venue, user: None, visitor: Some(visitor), link_author: None, covers_series: false })
+    let covers_series = applicant.covers_series(&venue, false);
+    Ok(Entitlement { applicant, venue, user: None, visitor: Some(visitor), link_author: None, covers_series })
 }
 
 /// Checks link and login.
@@ -283,9 +279,7 @@ pub(super) async fn entitlement(
         (Ok(()), checked) => checked.ok().flatten(),
     };
 
-    let covers_series = applicant.enters_by_login(&venue)
-        || venue.access == AccessMode::Open
-        || valid_link.is_some_and(|link| link.is_of_series());
+    let covers_series = applicant.covers_series(&venue, valid_link.is_some_and(|link| link.is_of_series()));
     let link_author = match valid_link {
         Some(link) if !applicant.is_host_by_login(&venue) => link.issuer.author(),
         _ => None,
@@ -363,7 +357,7 @@ async fn has_attended(
         return Err(Unavailable::new(format!("the room refuses its attendance with status {}", reply.status)).into());
     }
 
-    let attendance: serde_json::Value = serde_json::from_slice(reply.body.as_ref()).unwrap_or_default();
-    let mut people = attendance["report"]["participants"].as_array().into_iter().flatten();
-    Ok(identity.is_some_and(|identity| people.any(|person| person["identity"] == *identity)))
+    let recorded = serde_json::from_slice::<Recorded>(reply.body.as_ref());
+    let mut people = recorded.iter().flat_map(|recorded| &recorded.report.participants);
+    Ok(identity.is_some_and(|identity| people.any(|person| person.identity == identity)))
 }
