@@ -10,6 +10,8 @@
 //! - `speech`: transcripts of recordings, and live captions
 //! - `nodes`: segments and statuses on other nodes
 //! - `api`, `lists`, `report`: recordings of all nodes, for the server API and operators
+//!
+//! Each kind of output implements [`starling_room_logic::results::Output`].
 
 mod actor;
 mod api;

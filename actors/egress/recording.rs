@@ -1,7 +1,6 @@
 //! State of one recording on this node.
 
 use crate::assist::EarlyWork;
-use crate::live::is_stream_only;
 use crate::state::deliveries::Delivery;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -11,8 +10,8 @@ use starling_objects::Objects;
 use starling_protocol::json;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
-use starling_room_logic::cuts::has_cuts;
 use starling_room_logic::hide_secrets;
+use starling_room_logic::results::{has_file, is_stream_only};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
@@ -240,7 +239,7 @@ impl Recording {
     /// A recorder has started.
     pub(crate) fn start_capture(&mut self, now_ns: i64) {
         // A stream is active once a destination receives it.
-        if self.is_stream_only() && (!self.egress.stream_results.is_empty() || has_cuts(&self.egress)) {
+        if !has_file(&self.egress) {
             return;
         }
         let first_starts = self.egress.file_results.iter_mut().map(|file| &mut file.started_at);

@@ -13,7 +13,7 @@ use axum::response::Response;
 use axum::routing::get;
 use starling_node::Unavailable;
 use starling_protocol::livekit as lk;
-use starling_room_logic::cuts::has_cuts;
+use starling_room_logic::results::has_file;
 use starling_storage::ObjectPart;
 use std::sync::Arc;
 
@@ -36,9 +36,7 @@ async fn download(
     let size = info.file_results.first().map_or(0, |file| file.size.unsigned_abs());
     let Some(ObjectPart { length, bytes }) = rooms.egress().read_recording(&id, size, 0).await else {
         return Err(match info.status() {
-            _ if info.file_results.is_empty() && (!info.stream_results.is_empty() || has_cuts(info)) => {
-                Refusal::Unknown("recording")
-            }
+            _ if !has_file(info) => Refusal::Unknown("recording"),
             lk::EgressStatus::EgressComplete => Refusal::from(Unavailable::new("no node with the file answers")),
             _ if info.egress_id.is_empty() => Refusal::Unknown("recording"),
             status => Refusal::NoFile(status),

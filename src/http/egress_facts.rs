@@ -3,7 +3,6 @@
 use serde::Serialize;
 use starling_protocol::livekit::{EgressInfo, EgressStatus};
 use starling_room_logic::Plan;
-use starling_room_logic::cuts::has_cuts;
 
 pub(super) const NS_PER_S: i64 = 1_000_000_000;
 
@@ -16,11 +15,6 @@ pub(super) enum RecordingState {
     Preparing,
     Ready,
     Failed,
-}
-
-/// Whether an egress is a recording, and not only a stream.
-pub(super) fn has_file(info: &EgressInfo) -> bool {
-    !info.file_results.is_empty() || info.stream_results.is_empty() && !has_cuts(info)
 }
 
 /// A recording that is starting has no start yet.

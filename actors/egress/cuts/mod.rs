@@ -15,5 +15,5 @@ mod served;
 mod uploads;
 
 pub(crate) use manifests::{ManifestPlace, add_lists, file_places};
-pub(crate) use results::{apply_status, finish_results};
+pub(crate) use results::apply_status;
 pub(crate) use running::{Ending, Handover, RunningCuts};

@@ -56,14 +56,6 @@ fn keep_or_replace(location: &mut String, new: &str) {
     }
 }
 
-/// Sets the end times. Returns whether any segment or image was made.
-pub(crate) fn finish_results(egress: &mut lk::EgressInfo, now_ns: i64) -> bool {
-    egress.segment_results.iter_mut().for_each(|result| result.ended_at = now_ns);
-    egress.image_results.iter_mut().for_each(|result| result.ended_at = now_ns);
-    egress.segment_results.iter().any(|it| it.segment_count > 0)
-        || egress.image_results.iter().any(|it| it.image_count > 0)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

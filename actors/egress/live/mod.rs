@@ -15,4 +15,4 @@ mod results;
 pub(crate) use composing_node::Composer;
 pub(crate) use feed::FeedBuffer;
 pub(crate) use link::{Link, RunningLink, call_node, finish_everywhere, stop_everywhere, transcoders};
-pub(crate) use results::{StreamUpdate, is_stream_only};
+pub(crate) use results::StreamUpdate;

@@ -1,6 +1,6 @@
 //! Keeps the status of an egress and its `stream_results` in step with the composing node.
 
-use crate::cuts::{apply_status, finish_results};
+use crate::cuts::apply_status;
 use crate::effect::EgressEffect;
 use crate::recording::Recording;
 use crate::state::EgressState;
@@ -8,7 +8,8 @@ use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_protocol::livekit::stream_info::Status;
 use starling_room_logic::cuts::has_cuts;
-use starling_room_logic::streams::{end_stream, finish_result, stream_result, stream_urls, update_streams};
+use starling_room_logic::results::{Output, end_outputs, is_stream_only, outputs};
+use starling_room_logic::streams::{end_stream, stream_result, stream_urls, update_streams};
 use starling_room_logic::{Plan, StreamChange};
 use starling_runtime::stream_url::StreamUrl;
 use starling_streams::{CutsStatus, OutputState, OutputStatus, millicores};
@@ -35,12 +36,6 @@ pub enum StreamUpdate {
     Cuts(Box<CutsStatus>),
     /// Their status after the end of the egress; `None` if no node has them.
     CutsFinished(Option<Box<CutsStatus>>),
-}
-
-/// Whether an egress has live outputs and no file.
-pub(crate) fn is_stream_only(egress: &lk::EgressInfo) -> bool {
-    egress.file_results.is_empty()
-        && (!egress.stream_results.is_empty() || has_cuts(egress) || stream_urls(egress).is_some())
 }
 
 impl Recording {
@@ -70,12 +65,10 @@ impl Recording {
 
     /// Ends all destinations. Without a file, nothing is left to do.
     pub(crate) fn finish_streams(&mut self, now_ns: i64) {
-        let active = self.egress.stream_results.iter_mut().filter(|result| result.status() == Status::Active);
-        active.for_each(|result| finish_result(result, None, now_ns));
-        let has_cut = finish_results(&mut self.egress, now_ns);
+        end_outputs(&mut self.egress, now_ns);
         if self.is_stream_only() {
             let has_failed = !self.egress.error.is_empty();
-            let is_aborted = !has_cut && self.egress.stream_results.iter().all(|result| result.started_at == 0);
+            let is_aborted = !outputs(&self.egress).any(Output::has_content);
             self.complete(String::new());
             if has_failed {
                 self.egress.set_status(EgressStatus::EgressFailed);

@@ -1,7 +1,6 @@
 //! LiveKit's webhooks about recordings. The node that has a recording sends one for each change of its status.
 
 use crate::effect::EgressEffect;
-use crate::live::is_stream_only;
 use crate::recording::AnnouncedState;
 use crate::report::reported;
 use crate::service::EgressService;
@@ -10,6 +9,7 @@ use crate::state::control::PAUSED;
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
+use starling_room_logic::results::is_stream_only;
 use starling_runtime::clock;
 use starling_runtime::ids::Ids;
 use starling_runtime::journal::{EventFacts, EventKind};

@@ -66,7 +66,7 @@ pub use recording::secrets::hide_secrets;
 pub use recording::selection::Selection;
 pub use recording::{
     CaptionEvent, EgressCommand, RecordingControl, Roster, RosterParticipant, StreamChange, cuts,
-    encrypted_tracks_error, file_name, streams,
+    encrypted_tracks_error, file_name, results, streams,
 };
 pub use room::RoomState;
 pub use room::entry::is_waiting;

@@ -10,6 +10,7 @@ use starling_node::{Rooms, Unavailable};
 use starling_objects::Entry;
 use starling_protocol::livekit::{self as lk, EgressInfo};
 use starling_protocol::{ParticipantIdentity, RoomName};
+use starling_room_logic::results::{Output, outputs};
 use starling_telephone::TelephoneError;
 use std::collections::BTreeSet;
 
@@ -139,17 +140,8 @@ fn of_telephone(error: TelephoneError) -> Unavailable {
 
 /// The places outside the cluster that have received a recording.
 fn sent_away(info: &EgressInfo) -> Vec<String> {
-    let files = info
-        .file_results
-        .iter()
-        .map(|it| &it.location)
-        .chain(info.segment_results.iter().map(|it| &it.playlist_location));
-
-    let places = files
-        .chain(info.stream_results.iter().map(|it| &it.url))
-        .chain(info.image_results.iter().map(|it| &it.filename_prefix));
-
+    let places = outputs(info).map(Output::destination).filter(|it| !it.is_empty() && !it.starts_with('/'));
     // A presigned address is a permission to download.
-    let places = places.filter(|it| !it.is_empty() && !it.starts_with('/')).filter_map(|it| it.split('?').next());
+    let places = places.filter_map(|it| it.split('?').next());
     places.map(|place| format!("{place}: {} was sent there", info.egress_id)).collect()
 }

@@ -2,7 +2,7 @@
 
 use super::ownership::{LoggedIn, permit};
 use super::refusal::MeetingRefusal;
-use crate::http::egress_facts::{NS_PER_S, RecordingState, duration_s, has_file, started_ns, status};
+use crate::http::egress_facts::{NS_PER_S, RecordingState, duration_s, started_ns, status};
 use crate::http::recording_access::owner_link;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
@@ -18,6 +18,7 @@ use starling_egress::EgressFilter;
 use starling_meeting::breakouts::main_room_or_self;
 use starling_protocol::RoomName;
 use starling_protocol::livekit::EgressInfo;
+use starling_room_logic::results::has_file;
 use starling_stored_meetings::StoredMeeting;
 use std::sync::Arc;
 

@@ -7,6 +7,7 @@ mod media_source;
 pub(crate) mod output;
 pub(crate) mod plan;
 pub(crate) mod plan_error;
+pub mod results;
 pub(crate) mod secrets;
 pub(crate) mod selection;
 pub mod streams;

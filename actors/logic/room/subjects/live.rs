@@ -1,27 +1,23 @@
 //! The signs "Live" and "Recording" of the meeting page. LiveKit's `active_recording` is set for both, so the pages request the
 //! difference and receive its changes. It is derived from the room's egresses, which continue on the next host.
 
-use crate::recording::streams;
+use crate::recording::results::{Output, is_stream_only, outputs};
 use crate::state::members::Members;
 use crate::subjects::recordings::Recordings;
 use starling_meeting::Meeting;
 use starling_meeting::room_replies::LiveState;
 use starling_protocol::livekit as lk;
-use starling_protocol::livekit::stream_info::Status;
 
 fn has_streams(info: &lk::EgressInfo) -> bool {
-    !info.stream_results.is_empty()
-        || !info.segment_results.is_empty()
-        || !info.image_results.is_empty()
-        || (info.file_results.is_empty() && streams::stream_urls(info).is_some())
+    outputs(info).any(Output::is_live) || is_stream_only(info)
 }
 
 fn is_live(info: &lk::EgressInfo) -> bool {
-    !info.segment_results.is_empty() || info.stream_results.iter().any(|result| result.status() == Status::Active)
+    outputs(info).any(Output::is_on_air)
 }
 
 pub(crate) fn live_state(recordings: &Recordings, members: &Members) -> LiveState {
-    let writes = |it: &lk::EgressInfo| !has_streams(it) || !it.file_results.is_empty() || !it.image_results.is_empty();
+    let writes = |it: &lk::EgressInfo| !has_streams(it) || outputs(it).any(Output::is_kept);
     LiveState {
         has_streams: recordings.running().values().any(has_streams),
         live: recordings.at_work().any(is_live),

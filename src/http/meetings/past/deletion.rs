@@ -1,7 +1,6 @@
 //! Deletion of past meetings and recordings by their owner.
 
 use super::sessions::{Archive, Session};
-use crate::http::egress_facts::has_file;
 use crate::http::meetings::own_recordings::own_recording;
 use crate::http::meetings::ownership::{LoggedIn, own_meeting};
 use crate::http::meetings::refusal::MeetingRefusal;
@@ -21,6 +20,7 @@ use starling_meeting::breakouts::room_name;
 use starling_objects::{Entry, Kind};
 use starling_protocol::RoomName;
 use starling_protocol::livekit::{EgressInfo, EgressStatus};
+use starling_room_logic::results::has_file;
 use starling_stored_meetings::StoredMeeting;
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Groups the reports, recordings and chat files of a stored meeting by the times that it took place. Each kind has its own retention, so
 //! any of them may be missing.
 
-use crate::http::egress_facts::{has_file, started_ns};
+use crate::http::egress_facts::started_ns;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use starling_egress::EgressFilter;
@@ -9,6 +9,7 @@ use starling_meeting::breakouts::{ROOMS_MAX, main_room, room_name};
 use starling_objects::{Entry, Kind, Objects};
 use starling_protocol::RoomName;
 use starling_protocol::livekit::EgressInfo;
+use starling_room_logic::results::has_file;
 use starling_stored_meetings::StoredMeeting;
 use std::collections::BTreeMap;
 
