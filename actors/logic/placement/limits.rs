@@ -30,6 +30,8 @@ pub const ASSIGN_TIMEOUT: Duration = Duration::from_millis(800);
 /// A host that continues a room gets this much longer while its link is up. It may be slow or wait for a replica, and the next host
 /// would find neither the replica that this one has taken, nor the checkpoints.
 pub const RESCUE_EXTENSION: Duration = Duration::from_secs(10);
+/// The same for a silent host that has the replica: the length of a short pause. The next host would start a new room.
+pub const SILENT_STANDBY_EXTENSION: Duration = Duration::from_secs(2);
 /// A host repeats for this long that it has taken over a room, once the former host has returned. Their link may open later.
 pub const TAKEOVER_NOTICE_PERIOD: Duration = Duration::from_secs(5);
 /// Silent hosts that a directory node tries for one room. Then the waiting locate requests fail.

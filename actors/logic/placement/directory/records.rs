@@ -1,7 +1,7 @@
 //! Records of the directory role: rooms with their hosts, and what is in progress for them.
 
 use crate::epoch::{Epoch, RoomHints};
-use crate::limits::{MOVE_BACKOFF, RESCUE_EXTENSION};
+use crate::limits::{MOVE_BACKOFF, RESCUE_EXTENSION, SILENT_STANDBY_EXTENSION};
 use crate::membership::Membership;
 use crate::message::Locate;
 use crate::move_cause::MoveCause;
@@ -88,8 +88,11 @@ impl Assignment {
 
     /// Whether the host has taken too long, so that the next one is tried.
     pub(crate) fn is_overdue(&self, cluster: &Membership, now: Instant) -> bool {
-        let is_extended = self.replica_at.is_some() && cluster.is_reachable(&self.host);
-        now >= if is_extended { self.ends_at + RESCUE_EXTENSION } else { self.ends_at }
+        now >= match &self.replica_at {
+            Some(_) if cluster.is_reachable(&self.host) => self.ends_at + RESCUE_EXTENSION,
+            Some(standby) if *standby == self.host => self.ends_at + SILENT_STANDBY_EXTENSION,
+            _ => self.ends_at,
+        }
     }
 }
 

@@ -4,7 +4,7 @@ use crate::site::{PATIENCE, name, story, until};
 use serde_json::json;
 use starling_chaos::fault::{Fault, Migration, Partition};
 use starling_chaos::testbed::Signal;
-use starling_chaos::testbed::http_client::request;
+use starling_chaos::testbed::http_client::{call_room_service, request};
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -119,4 +119,37 @@ fn a_room_whose_host_does_not_answer_is_unavailable_on_every_route() {
         answers.retain(|answer| !answer.starts_with("Err(Status { status: 503"));
         assert_eq!(answers, [""; 0]);
     });
+}
+
+/// The twelve names have every combination of directory node and standby.
+#[test]
+fn rooms_wait_for_a_standby_that_pauses_as_their_host_dies() {
+    for pause_ms in [600, 1_200, 2_000] {
+        story(3, async |site| {
+            site.start_cluster().await;
+            let mut rooms = Vec::new();
+            for room in (0..12).map(|number| format!("room-{number}")) {
+                let sid = site.create_room_at(0, &room).await;
+                site.standby(0, &room).await;
+                rooms.push((room, sid));
+            }
+            // Until the former hosts have dropped their documents.
+            sleep(Duration::from_secs(12)).await;
+
+            site.signal(0, Signal::Kill);
+            site.signal(1, Signal::Pause);
+            let mut requests = JoinSet::new();
+            for (room, sid) in rooms {
+                let http = site.nodes[2].http();
+                requests.spawn(async move {
+                    let found = call_room_service(&http, "CreateRoom", &json!({ "name": room }), PATIENCE).await;
+                    assert_eq!(found.unwrap()["sid"], sid, "{room} after a pause of {pause_ms} ms");
+                });
+            }
+
+            sleep(Duration::from_millis(pause_ms)).await;
+            site.signal(1, Signal::Continue);
+            requests.join_all().await;
+        });
+    }
 }
