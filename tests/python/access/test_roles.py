@@ -266,6 +266,9 @@ def test_roles_have_their_rights_until_a_removal_or_the_end_also_after_a_dead_ho
         placed = until("the room has a standby", lambda: (room := rooms(school.node)[school.room])["standby"] and room)
         cluster.nodes[placed["host"]].kill()
         cluster.await_all()
+        school.enter(host)
+        logs = [node.tail() for node in cluster.nodes.values()]
+        assert rooms(school.node)[school.room]["sid"] == placed["sid"], "\n".join(logs)
         assert differences_of_former() + school.differences_of_all(present) == []
 
         assert room_service(school.node, "DeleteRoom", host)[0] == 200

@@ -57,8 +57,17 @@ def open_socket(node, token: str, path: str, security: ssl.SSLContext | None = N
     url, headers = f"{'wss' if security else 'ws'}://{node.address}{path}", {"Authorization": f"Bearer {token}"}
     if security:
         security.sslsocket_class = LockedTlsSocket
+    # With pings, a session that nobody reads would miss the pongs and close itself.
     return connect(
-        url, ssl=security, additional_headers=headers, open_timeout=PATIENCE_S, close_timeout=2, max_size=None, compression=None, legacy=True
+        url,
+        ssl=security,
+        additional_headers=headers,
+        open_timeout=PATIENCE_S,
+        close_timeout=2,
+        ping_interval=None,
+        max_size=None,
+        compression=None,
+        legacy=True,
     )
 
 
