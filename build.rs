@@ -39,8 +39,10 @@ fn rev_parse(arguments: &[&str]) -> Option<String> {
 fn embed() -> io::Result<()> {
     let output = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default());
     let folder = if Path::new(BUILT).join("meet/index.html").exists() {
-        println!("cargo:rerun-if-changed={BUILT}");
-        env::current_dir()?.join(BUILT)
+        // The table has absolute paths, so it is outdated when the checkout has moved.
+        let built = env::current_dir()?.join(BUILT);
+        println!("cargo:rerun-if-changed={}", built.display());
+        built
     } else {
         build(&output.join(SOURCES))?
     };
