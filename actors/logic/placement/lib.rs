@@ -154,6 +154,7 @@ impl PlacementCore {
 
         let is_tick = matches!(input, Input::Tick);
         let was_stalled = self.stall_guard.detect_stall(self.next_deadline(), now);
+        let has_new_link = matches!(&input, Input::View(view) if self.newly_linked(view).next().is_some());
         let change = match &input {
             Input::View(view) => self.update_view(view, now, effects),
             _ => None,
@@ -162,7 +163,8 @@ impl PlacementCore {
         let is_recovering = stall_guard.is_recovering(now);
 
         let mut context = Context { now, me, cluster, is_recovering, floors, needed, rests, effects, to_self };
-        if was_stalled {
+        // Registrations are dropped while a link is down.
+        if was_stalled || (has_new_link && change.is_none()) {
             roles.host.register_now(&mut context);
         }
         if let Some(change) = change {
@@ -198,6 +200,12 @@ impl PlacementCore {
         self.roles.host.sweep_epochs();
     }
 
+    /// The members that this view links to, and the previous one did not.
+    fn newly_linked<'a>(&self, view: &'a View) -> impl Iterator<Item = &'a MemberId> {
+        let linked = view.living().filter(|member| member.link == LinkState::Up).map(|member| &member.id);
+        linked.filter(|member| !self.cluster.is_reachable(member))
+    }
+
     /// Stores a view; returns the change of the living members, the directory nodes or the draining members.
     fn update_view(&mut self, view: &Arc<View>, now: Instant, effects: &mut Vec<Effect>) -> Option<Change> {
         if !self.cluster.is_linked() {
@@ -205,11 +213,11 @@ impl PlacementCore {
         }
 
         // A member without a link has missed the rests that began meanwhile.
-        for linked in view.living().filter(|it| it.link == LinkState::Up && !self.cluster.is_reachable(&it.id)) {
+        for linked in self.newly_linked(view) {
             let rests = self.rests.remaining(now);
             if !rests.is_empty() {
                 effects.push(Effect::Send {
-                    to: linked.id.clone(),
+                    to: linked.clone(),
                     message: Message::Rests { rests },
                     urgency: Urgency::Needed,
                 });

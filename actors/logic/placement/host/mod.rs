@@ -362,7 +362,7 @@ impl Host {
         self.tick_prepared(context);
     }
 
-    /// Rule 3: registers all rooms at once and more often for a while, after a stall or a change of the directory
+    /// Rule 3: registers all rooms at once and more often for a while, after a stall, a new link or a change of the directory
     /// nodes. Other nodes may see the change later than this one.
     pub(super) fn register_now(&mut self, context: &mut Context<'_>) {
         self.register_fast_until = Some(context.now + REGISTER_FAST_PERIOD);

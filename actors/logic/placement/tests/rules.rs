@@ -1,10 +1,10 @@
 //! Tests of the rules in `docs/design/cluster.md#placement`, named by the number of the rule.
 
-use crate::tests::{TestNode, member, room_of, sent};
+use crate::tests::{TestNode, member, room_of, sent, serving, view_of};
 use crate::{
     AttachRefusal, DirectoryRefusal, Effect, Epoch, Input, Locate, LocateError, Message, Registration, RoomHints,
 };
-use starling_cluster_types::member::MemberId;
+use starling_cluster_types::member::{LinkState, Load, Member, MemberId};
 
 fn three_nodes() -> [MemberId; 3] {
     [member("ND_a", 1), member("ND_b", 1), member("ND_c", 1)]
@@ -177,6 +177,22 @@ fn rule_3_a_host_registers_more_often_after_a_change() {
     let again =
         sent(&effects).into_iter().filter(|(to, message)| **to == b && matches!(message, Message::Register { .. }));
     assert_eq!(again.count(), 3);
+}
+
+#[test]
+fn rule_3_a_host_registers_as_soon_as_a_link_returns() {
+    let [a, b, _] = three_nodes();
+    let room = room_of(&b, &[&a, &b]);
+    let mut host = TestNode::settled(&a, &[&b]);
+    host.receive(&b, Message::Assign { room: room.into(), epoch: epoch(1, &b), participants: 0, replica_at: None });
+
+    let member = |id| serving(&a, id, 1_000, Load::default());
+    host.input(Input::View(view_of(&a, vec![member(&a), Member { link: LinkState::Down, ..member(&b) }])));
+    host.advance(3_000);
+
+    let effects = host.set_members(&[&b]);
+    assert!(matches!(sent(&effects)[..], [(to, Message::Register { .. })] if *to == b), "{effects:?}");
+    assert!(sent(&host.set_members(&[&b])).is_empty());
 }
 
 #[test]
