@@ -66,7 +66,7 @@ impl RoomState {
         if let Some(delay) = &mut settings.media.playout_delay {
             delay.max_ms = delay.max_ms.max(delay.min_ms);
         }
-        self.metadata_changed |= !settings.metadata.is_empty();
+        self.metadata_changed |= !settings.metadata.is_empty() && matches!(source, TagSource::Api(_));
         self.room.settings = settings.or(self.room.settings.clone());
         self.configure_meeting(&tags, source);
         agents

@@ -1,6 +1,6 @@
 //! Merges two hosts of one room after a network partition, and retires the losing one.
 
-use crate::continuity::document::{Document, SessionRecord, record_nonce};
+use crate::continuity::document::{Document, RoomRecord, SessionRecord, record_nonce};
 use crate::continuity::position::Cursor;
 use crate::continuity::reliable_message::ReliableMessage;
 use crate::effect::RoomEffect;
@@ -8,6 +8,7 @@ use crate::endpoint::message::{FromEndpoint, SessionOrigin, ToEndpoint};
 use crate::input::MergeSource;
 use crate::room::RoomState;
 use crate::room::entry::is_waiting;
+use crate::state::room_data::RoomData;
 use crate::subjects::recordings::Recordings;
 use crate::track::TrackFacts;
 use starling_actor_types::blob::Blob;
@@ -48,6 +49,7 @@ impl RoomState {
         let end = document.complete_cursors();
         let Document { room, sessions, reliable_messages, attendances, meeting, calls, .. } = document;
         let recordings = Recordings::restore(&room);
+        let other_start = self.other_start(&room, now);
         self.room.is_configured |= room.is_settled;
         self.open_for(room.realm);
         self.merge_webhooks(room.webhooks);
@@ -80,6 +82,9 @@ impl RoomState {
         // A document of 0.3.0 has no realm, which then follows from its sessions.
         self.open_for(None);
         self.with_recordings(now, |it, cx| it.merge(recordings, cx));
+        if let Some(theirs) = other_start {
+            self.complete_from(theirs, now);
+        }
 
         let missing = self.deliver_missing(reliable_messages, now);
         self.share_merged(&missing, now);
@@ -92,6 +97,37 @@ impl RoomState {
         self.update_closing_time(now);
         self.record_attendances(now, true);
         self.check();
+    }
+
+    /// The other host's room, if one of the two has started without the document of the other.
+    fn other_start(&self, record: &RoomRecord, now: Instant) -> Option<RoomData> {
+        let sid = record.room.read::<lk::Room>().ok()?.sid;
+        if sid == self.room.sid || !self.part.decides() {
+            return None;
+        }
+        RoomData::restore(&self.room.name, record.clone(), now)
+    }
+
+    /// Takes the settings that nobody has chosen here, and the dispatches and forwards. Applications know this room's sid, so it stays.
+    fn complete_from(&mut self, theirs: RoomData, now: Instant) {
+        let before = self.info();
+        let ours = self.room.settings.clone();
+        let mut settings = theirs.settings.except_chosen(&ours, &self.config.room.defaults);
+        if self.metadata_changed {
+            settings.metadata.clear();
+        }
+        self.room.settings = settings.or(ours);
+        if self.info() != before {
+            self.broadcast_room();
+        }
+
+        self.with_agents(now, |it, cx| it.add_missing(theirs.agents, cx));
+        for (identity, rooms) in theirs.forwards {
+            for room in rooms {
+                // A participant who has left is not forwarded.
+                let _ = self.forward_participant(&identity, room);
+            }
+        }
     }
 
     /// Keeps the other host's messages, which end at `end`, from a participant who was not owed them there: it joined after them,

@@ -123,7 +123,7 @@ pub struct RoomState {
     /// Time at which a deserted room closes.
     closes_at: Option<Instant>,
     closed: bool,
-    /// Whether the room's metadata was changed at this host.
+    /// Whether the server API has changed the room's metadata at this host.
     metadata_changed: bool,
     /// Whether another node serves the room.
     retired: bool,

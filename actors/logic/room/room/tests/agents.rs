@@ -356,3 +356,21 @@ fn room_refuses_too_many_dispatches() {
     let created: usize = (0..100).map(|_| usize::from(create())).sum();
     assert_eq!(created, 64);
 }
+
+#[test]
+fn room_that_started_without_its_document_continues_the_merged_dispatches() {
+    let (former, job, _) = Room::with_agent();
+    let mut room = Room::new();
+    room.state.room.sid = "RM_second".into();
+    room.configure(serde_json::json!({ "agents": [{ "agentName": "scribe" }] }));
+
+    for _ in 0..2 {
+        room.state.merge(former.state.document(), room.now);
+    }
+    let names: BTreeSet<String> = dispatches(&room.state).into_iter().map(|dispatch| dispatch.agent_name).collect();
+    assert_eq!(Vec::from_iter(names), ["", "scribe"]);
+
+    let is_watch =
+        |effect: &RoomEffect| matches!(effect, RoomEffect::Agent(AgentCommand::Watch { job_id, .. }) if *job_id == job);
+    assert_eq!(room.effects().into_iter().filter(is_watch).count(), 1);
+}

@@ -181,3 +181,36 @@ fn room_metadata_of_former_host_is_taken_unless_changed_here() {
     moved.state.merge_from(MergeSource::BeforeMove, document(), moved.now);
     assert_eq!(moved.state.info().metadata, "newest");
 }
+
+#[test]
+fn room_that_started_without_its_document_takes_what_nobody_has_chosen_since() {
+    let mut former = Room::new();
+    let request = lk::CreateRoomRequest {
+        max_participants: 9,
+        departure_timeout: 90,
+        metadata: "former".into(),
+        ..Default::default()
+    };
+    former.state.create(&request, former.now);
+    former.join("alice");
+    former.state.forward_participant(&"alice".into(), "stage".into()).unwrap();
+
+    for source in [MergeSource::LosingHost, MergeSource::FormerHost, MergeSource::BeforeMove] {
+        for chosen in [None, Some(""), Some("later")] {
+            let mut room = Room::new();
+            room.state.room.sid = "RM_second".into();
+            room.state.create(&lk::CreateRoomRequest { departure_timeout: 70, ..Default::default() }, room.now);
+            if let Some(metadata) = chosen {
+                room.state.update_room_metadata(metadata.into());
+            }
+
+            room.state.merge_from(source, former.state.document(), room.now);
+            let info = room.state.info();
+            assert_eq!(info.sid, "RM_second");
+            assert_eq!(info.max_participants, 9);
+            assert_eq!(info.departure_timeout, 70);
+            assert_eq!(info.metadata, chosen.unwrap_or("former"));
+            assert!(room.effects().iter().any(|it| matches!(it, RoomEffect::Forward { room, .. } if room == "stage")));
+        }
+    }
+}

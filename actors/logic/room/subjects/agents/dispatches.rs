@@ -154,7 +154,23 @@ impl Agents {
 
     /// Continues the jobs of a room that another node hosted. Call it after the sessions are restored.
     pub(crate) fn continue_jobs(&mut self, cx: &mut Context<'_>) {
-        for job in self.jobs().cloned().collect::<Vec<_>>() {
+        self.continue_each(self.jobs().cloned().collect(), cx);
+    }
+
+    /// Continues the dispatches of another host for the agents that have none here. Call it after the sessions are restored.
+    pub(crate) fn add_missing(&mut self, theirs: Self, cx: &mut Context<'_>) {
+        let known: BTreeSet<String> = self.dispatches.values().map(|known| known.agent_name.clone()).collect();
+        let missing = theirs.dispatches.into_iter().filter(|(_, dispatch)| !known.contains(&dispatch.agent_name));
+        for (id, dispatch) in missing.take(DISPATCHES_MAX.saturating_sub(self.dispatches.len())) {
+            let jobs = jobs_of(&dispatch).to_vec();
+            self.dispatches.insert(id, dispatch);
+            self.continue_each(jobs, cx);
+        }
+        self.create_jobs(None, cx);
+    }
+
+    fn continue_each(&mut self, jobs: Vec<lk::Job>, cx: &mut Context<'_>) {
+        for job in jobs {
             match state_of(&job).status() {
                 JobStatus::JsPending => start_job(job, cx),
                 JobStatus::JsRunning => {
