@@ -5,6 +5,7 @@
 
 mod action;
 mod administration;
+pub mod authors;
 mod caller;
 mod denial;
 pub mod derived_keys;

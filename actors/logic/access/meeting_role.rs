@@ -119,6 +119,12 @@ impl AccessMode {
     pub fn makes_all_users_hosts(self, is_private: bool) -> bool {
         !is_private && self != Self::Login
     }
+
+    /// Whether callers enter meetings with a PIN. A telephone cannot log in.
+    #[must_use]
+    pub fn admits_callers(self) -> bool {
+        matches!(self, Self::Open | Self::Link)
+    }
 }
 
 impl Applicant {

@@ -1,11 +1,11 @@
-//! The users whose host links and links to recordings are valid for a meeting. Such a link signs its author, and ends with the
-//! author's rights.
+//! The facts from which [`starling_access::authors`] decides whose links are valid.
 
 use super::login::login_behind;
 use crate::http::door::former_co_owners::are_all_users_hosts;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use starling_access::Alias;
+use starling_access::authors::{Candidates, required_author};
 use starling_meeting::breakouts::main_room_or_self;
 use starling_protocol::RoomName;
 use starling_protocol::token::Claims;
@@ -14,17 +14,17 @@ use std::collections::BTreeSet;
 
 /// The users who are hosts of a room by their login.
 pub(crate) fn entitled_authors(state: &HttpState, room: &RoomName) -> BTreeSet<Alias> {
-    let mut entitled = if are_all_users_hosts(state) { configured_users(state) } else { BTreeSet::new() };
-
-    if let Some(meeting) = stored_meeting(state, room) {
-        entitled.extend(meeting.accounts().filter(|account| meeting.is_held_by_alias(*account)));
-        for removed in meeting.holder_names().filter(|name| state.meetings.is_removed_user(name)) {
-            entitled.remove(&Alias::of(removed));
-        }
+    let mut candidates = Candidates { are_all_users_hosts: are_all_users_hosts(state), ..Candidates::default() };
+    if candidates.are_all_users_hosts {
+        candidates.configured = configured_users(state);
     }
 
-    entitled.retain(|account| !state.is_offboarded(*account));
-    entitled
+    if let Some(meeting) = stored_meeting(state, room) {
+        let removed = meeting.holder_names().filter(|name| state.meetings.is_removed_user(name));
+        candidates.removed = removed.map(Alias::of).collect();
+        candidates.holders = meeting.accounts().filter(|account| meeting.is_held_by_alias(*account)).collect();
+    }
+    candidates.entitled(|account| state.is_offboarded(account))
 }
 
 /// These users, and others whose links count as withdrawn.
@@ -62,12 +62,8 @@ pub(crate) fn author_behind(state: &HttpState, claims: &Claims) -> Option<Alias>
 /// # Errors
 /// [`Refusal`] until this node has read the meetings.
 pub(crate) async fn has_lost_author(state: &HttpState, claims: &Claims) -> Result<bool, Refusal> {
-    let Some(author) = claims.link_author else { return Ok(false) };
-    if !claims.video.room_admin || claims.video.cohost {
-        return Ok(false);
-    }
-
+    let Some(author) = required_author(claims) else { return Ok(false) };
     state.stored_meetings().await?;
     state.logins().await?;
-    Ok(!entitled_authors(state, &claims.video.room).contains(&Alias::from(author)))
+    Ok(!entitled_authors(state, &claims.video.room).contains(&author))
 }

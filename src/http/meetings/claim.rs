@@ -1,24 +1,16 @@
 //! Changes by which a host becomes the owner of a room's name.
 
+use super::presence::recorded_report;
 use super::refusal::MeetingRefusal;
-use super::settings::{ask_room, origin};
+use super::settings::origin;
 use crate::http::door::standing::running_meeting;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use serde::Deserialize;
-use serde_json::json;
-use starling_meeting::method::AttendanceMethod;
+use starling_access::Venue;
 use starling_node::RoomCall;
-use starling_objects::Report;
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
-use starling_protocol::{Realm, RoomName};
 use starling_stored_meetings::{Change, SeenRoom, StoredMeeting};
-
-/// The answer to `attendance/recorded`.
-#[derive(Deserialize)]
-pub(super) struct Recorded {
-    pub(super) report: Report,
-}
 
 /// Changes the meeting of a room. If the room has none, it gets one that belongs to `owner`, without a running room of other people.
 pub(super) async fn change_or_claim(
@@ -55,7 +47,7 @@ pub(super) async fn has_foreign_room(state: &HttpState, meeting: &StoredMeeting)
         return Ok(false);
     }
     let realm = running_meeting(state, &meeting.room).await?.and_then(|running| running.realm);
-    Ok(Realm::differ(realm, Some(Realm::Page)))
+    Ok(Venue { realm, ..Venue::default() }.is_foreign())
 }
 
 /// The running room with this name, unless nobody but this account has been in it.
@@ -63,9 +55,8 @@ async fn room_of_others(state: &HttpState, name: &RoomName, account: &str) -> Re
     let answer = state.rooms()?.call(name, RoomCall::Room).await?;
     let Some(room) = answer.message::<lk::Room>() else { return Ok(None) };
 
-    let reply = ask_room(state, name, AttendanceMethod::Recorded.into(), &json!({})).await?;
-    let recorded = reply.and_then(|reply| serde_json::from_slice::<Recorded>(reply.body.as_ref()).ok());
-    if recorded.is_some_and(|it| it.report.participants.iter().all(|stay| stay.account == account)) {
+    let report = recorded_report(state, name).await?;
+    if report.is_some_and(|report| report.participants.iter().all(|stay| stay.account == account)) {
         return Ok(None);
     }
     Ok(Some(SeenRoom { sid: room.sid, created_s: room.creation_time, breakout: 0 }))

@@ -1,13 +1,13 @@
 //! The PINs of meetings. Every node derives them like links, so that none is stored, and withdrawing all links changes the PIN.
 
 use super::running::record_join;
-use crate::config::MeetingAccess;
 use crate::http::door;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use aws_lc_rs::hmac;
 use futures_util::future::BoxFuture;
 use serde::Serialize;
+use starling_access::AccessMode;
 use starling_access::derived_keys::derive_all;
 use starling_node::{LocalSession, Rooms, Unavailable};
 use starling_protocol::RoomName;
@@ -48,8 +48,7 @@ impl DialInBody {
 }
 
 pub(super) fn is_offered(state: &HttpState) -> bool {
-    matches!(state.meetings.config.access, MeetingAccess::Open | MeetingAccess::Link)
-        && !state.telephone_settings.numbers().is_empty()
+    AccessMode::from(state.meetings.config.access).admits_callers() && !state.telephone_settings.numbers().is_empty()
 }
 
 /// The first three digits, which narrow the search among all meetings.

@@ -1,12 +1,13 @@
 //! `POST /meet/join`: a token for a link, for a login, or for everybody, as `meetings.access` says.
 
 use super::breakouts;
-use super::claim::{Recorded, change_or_claim, claim};
+use super::claim::{change_or_claim, claim};
 use super::link_check::{check_link, check_series};
 use super::login::{MeetingUser, user};
+use super::presence::recorded_report;
 use super::refusal::MeetingRefusal;
 use super::retention::Kept;
-use super::settings::{ask_room, checked_title, is_success, room_config};
+use super::settings::{checked_title, room_config};
 use super::webinar;
 use crate::config::MeetingAccess;
 use crate::http::door::standing::running_meeting;
@@ -29,8 +30,7 @@ use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_integrations::jitsi::{self, Visitor};
 use starling_meeting::Caller;
 use starling_meeting::breakouts::main_room;
-use starling_meeting::method::AttendanceMethod;
-use starling_node::{RoomCall, Unavailable};
+use starling_node::RoomCall;
 use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_protocol::{livekit as lk, token};
 use starling_stored_meetings::{Change, StoredMeeting};
@@ -350,14 +350,7 @@ async fn has_attended(
     room: &RoomName,
     identity: Option<ParticipantIdentity>,
 ) -> Result<bool, Refusal> {
-    let Some(reply) = ask_room(state, room, AttendanceMethod::Recorded.into(), &json!({})).await? else {
-        return Ok(false);
-    };
-    if !is_success(&reply) {
-        return Err(Unavailable::new(format!("the room refuses its attendance with status {}", reply.status)).into());
-    }
-
-    let recorded = serde_json::from_slice::<Recorded>(reply.body.as_ref());
-    let mut people = recorded.iter().flat_map(|recorded| &recorded.report.participants);
+    let report = recorded_report(state, room).await?;
+    let mut people = report.iter().flat_map(|report| &report.participants);
     Ok(identity.is_some_and(|identity| people.any(|person| person.identity == identity)))
 }

@@ -1,7 +1,7 @@
 //! The people in running rooms, and the removal of one user from them.
 
 use super::authors::entitled_authors;
-use super::settings::ask_room;
+use super::settings::{ask_room, is_success};
 use crate::http::door::standing::devices_in;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::json;
 use starling_meeting::method::{AttendanceMethod, InternalMethod};
 use starling_meeting::{Caller, TokenFacts};
-use starling_node::RoomCall;
+use starling_node::{RoomCall, Unavailable};
 use starling_objects::Report;
 use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_runtime::clock;
@@ -69,9 +69,25 @@ impl Visit {
 }
 
 pub(super) async fn running_room(state: &HttpState, room: RoomName) -> Result<RoomAttendance, Refusal> {
-    let Some(reply) = ask_room(state, &room, AttendanceMethod::State.into(), &json!({})).await? else {
+    ask_attendance(state, &room, AttendanceMethod::State).await
+}
+
+/// The report of a room as last recorded; `None` if the room is not running.
+pub(super) async fn recorded_report(state: &HttpState, room: &RoomName) -> Result<Option<Report>, Refusal> {
+    Ok(ask_attendance(state, room, AttendanceMethod::Recorded).await?.report)
+}
+
+async fn ask_attendance(
+    state: &HttpState,
+    room: &RoomName,
+    method: AttendanceMethod,
+) -> Result<RoomAttendance, Refusal> {
+    let Some(reply) = ask_room(state, room, method.into(), &json!({})).await? else {
         return Ok(RoomAttendance::default());
     };
+    if !is_success(&reply) {
+        return Err(Unavailable::new(format!("the room refuses its attendance with status {}", reply.status)).into());
+    }
     serde_json::from_slice(&reply.body.bytes()).map_err(|_| Refusal::Unreadable)
 }
 
