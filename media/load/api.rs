@@ -195,7 +195,8 @@ async fn send(url: &str, request: RequestBuilder) -> Result<Vec<u8>, Failure> {
 
     let text: String =
         String::from_utf8_lossy(&body).chars().filter(|letter| !letter.is_control()).take(REFUSAL_CHARS_MAX).collect();
-    Err(Failure { status: Some(status), text: format!("{url} answered {}: {text}", status.as_u16()) })
+    let hint = if status == StatusCode::UNAUTHORIZED { " (check the API key and its secret)" } else { "" };
+    Err(Failure { status: Some(status), text: format!("{url} answered {}: {text}{hint}", status.as_u16()) })
 }
 
 #[cfg(test)]

@@ -22,9 +22,7 @@ const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
 const JSON: &str = "application/json";
 /// Validity of the token of one request, seconds.
 const TOKEN_SECONDS: i64 = 60;
-
-/// Answer to a token with a wrong signature, in the words of LiveKit's server.
-const WRONG_SIGNATURE: &str = "error in cryptographic primitive";
+const KEY_HINT: &str = " (check the API key and its secret, or the admin token)";
 
 /// Error of a request to the admin API.
 #[derive(Debug, thiserror::Error)]
@@ -41,7 +39,7 @@ pub(crate) enum AdminError {
     Tls { url: String, source: RootsError },
     #[error("HTTP request to {url} failed")]
     Http { url: String, source: reqwest::Error },
-    #[error("{url} answered {status}: {text}{}", secret_hint(text))]
+    #[error("{url} answered {status}: {text}{}", if *status == 401 { KEY_HINT } else { "" })]
     Status { url: String, status: u16, text: String },
     #[error("the answer of {url} is not that of Starling's admin API")]
     Json { url: String, source: serde_json::Error },
@@ -170,11 +168,6 @@ impl RequestSigner {
         let claims = Claims { exp, sub: user.into(), admin: self.role.claim().to_owned(), ..Claims::default() };
         Ok(sign(&claims, &self.key, &self.secret)?)
     }
-}
-
-/// An addition to an error whose cause is a wrong signature; otherwise empty.
-pub(crate) fn secret_hint(error: &str) -> &'static str {
-    if error.contains(WRONG_SIGNATURE) { " (the API secret is wrong)" } else { "" }
 }
 
 #[cfg(test)]

@@ -1,6 +1,5 @@
 //! `starling load-test`: its flags, its signals and its files.
 
-use crate::commands::admin_client::secret_hint;
 use crate::commands::key_flags::{KeyFlags, NoKey};
 use crate::commands::output::print;
 use clap::Args;
@@ -162,8 +161,7 @@ pub(crate) fn run(arguments: &LoadTest) -> Result<(), Box<dyn Error + Send + Syn
     let cpu = processes.chain(test.metrics_url.iter().cloned().map(CpuSource::Metrics)).collect();
     let options =
         Options { allow_busy: test.allow_busy, threads: *threads, cpu, generators: test.generators.zip(test.listen) };
-    let report = runtime.block_on(starling_load_test::run(access, plan, options, stop, progress));
-    let report = report.map_err(|error| format!("{error}{}", secret_hint(&error.to_string())))?;
+    let report = runtime.block_on(starling_load_test::run(access, plan, options, stop, progress))?;
     let json = serde_json::to_string(&report)?;
     let json = test.json.iter().try_for_each(|path| write(path, &json));
     let html = test.html.iter().try_for_each(|path| write(path, &starling_load_test::page(&report)));

@@ -149,7 +149,7 @@ async def test_a_cluster_in_use_and_wrong_input_are_refused(tmp_path):
 
         (tmp_path / "old.json").write_text("{}")
         refused = refusal(f"--json {tmp_path}/old.json --html {tmp_path}/new.html", key="--api-key devkey --api-secret wrong")
-        assert "answered 401" in refused and "the API secret is wrong" in refused
+        assert "answered 401" in refused and "check the API key and its secret" in refused
         assert (tmp_path / "old.json").read_text() == "{}" and not (tmp_path / "new.html").exists()
         assert "--people is 999999, and must be from 1 to" in refusal("--people 999999")
         assert "cannot write" in refusal(f"--json {tmp_path}/missing/result.json")
