@@ -24,6 +24,7 @@ use crate::fd_store::{FdStore, Inherited};
 use crate::health::address_watch::AddressWatch;
 use crate::http::HttpState;
 use crate::http::listen::TcpMedia;
+use crate::media::Media;
 use crate::node::http_servers::{HttpPorts, HttpServers};
 use crate::node::https_certificate::HttpsCertificate;
 use crate::node::ingress::RunningIngress;
@@ -40,9 +41,9 @@ use starling_cluster::identity::Identity;
 use starling_cluster::member::NodeMetadata;
 use starling_cluster::messaging::ClusterHandle;
 use starling_cluster::{Cluster, JoinError};
-use starling_node::{DrainPlan, Rooms};
+use starling_node::{DrainPlan, NodeConfig, Rooms};
 use starling_runtime::service::Routes;
-use starling_storage::GuardedClient;
+use starling_storage::{GuardedClient, Storage};
 use starling_telephone::Telephone;
 use starling_webhooks::WebhookSender;
 use std::net::{IpAddr, SocketAddr};
@@ -146,25 +147,10 @@ impl Node {
             let https = http_servers.https_addresses.first().map(|https| (https.port(), media.plane.common_udp_port()));
             turn.serve(&cluster, &media.plane, urls_by_name(&config, certificates, https), &mut rooms_config)
         });
-        let handle: Arc<dyn ClusterHandle> = Arc::new(cluster.clone());
         let mut meeting_tasks = JoinSet::new();
         let mut routes = Routes::default();
 
-        let start_tables = |storage: &Arc<starling_storage::Storage>| {
-            state.start_meetings(&handle, storage, &mut routes, &mut meeting_tasks);
-            state.start_logins(&handle, storage, &mut routes, &mut meeting_tasks);
-            meeting_tasks.spawn(Arc::clone(&state.audit_trail).start(Arc::clone(&handle), storage, &mut routes));
-        };
-
-        let rooms = Rooms::start_with_tables(
-            rooms_config,
-            media.plane.clone(),
-            media.events,
-            Arc::clone(&handle),
-            start_tables,
-        )
-        .await?;
-        rooms.register(&mut routes);
+        let rooms = start_rooms(rooms_config, media, &cluster, &state, &mut routes, &mut meeting_tasks).await?;
         Issuer::register(certificate.issuer.clone(), &mut routes);
         if cluster.isolation_at_start().is_some() {
             state.note_lone_start();
@@ -179,8 +165,13 @@ impl Node {
         let ingress = RunningIngress::start(&state, rooms.clone(), &mut routes, rtmp);
         let telephone = telephone::start(&state, &rooms, sip_ports, &mut routes, &mut meeting_tasks)?;
         state.start_eraser(rooms.clone(), &mut routes, &mut meeting_tasks);
-        let self_check =
-            health::start(cluster.clone(), media.plane, rooms.clone(), &mut routes, config.cluster.drain_on_fault);
+        let self_check = health::start(
+            cluster.clone(),
+            state.media.clone(),
+            rooms.clone(),
+            &mut routes,
+            config.cluster.drain_on_fault,
+        );
 
         let routes = routes.finish()?;
         let dispatcher = tokio::spawn(inbox.serve(Arc::clone(&routes), cluster.view()));
@@ -366,6 +357,27 @@ impl Node {
         self.turn_tasks.shutdown().await;
         tracing::info!(node = %self.metadata.member, "node stopped");
     }
+}
+
+/// Starts the rooms, and the tables that share their storage.
+async fn start_rooms(
+    config: NodeConfig,
+    media: Media,
+    cluster: &Cluster,
+    state: &Arc<HttpState>,
+    routes: &mut Routes,
+    tasks: &mut JoinSet<()>,
+) -> Result<Rooms, StartError> {
+    let cluster: Arc<dyn ClusterHandle> = Arc::new(cluster.clone());
+    let start_tables = |storage: &Arc<Storage>| {
+        state.start_meetings(&cluster, storage, routes, tasks);
+        state.start_logins(&cluster, storage, routes, tasks);
+        tasks.spawn(Arc::clone(&state.audit_trail).start(Arc::clone(&cluster), storage, routes));
+    };
+
+    let rooms = Rooms::start_with_tables(config, media.plane, media.events, Arc::clone(&cluster), start_tables).await?;
+    rooms.register(routes);
+    Ok(rooms)
 }
 
 fn start_webhooks(config: &Config, state: &HttpState, rooms: &Rooms, client: GuardedClient) -> Arc<WebhookSender> {
