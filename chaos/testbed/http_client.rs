@@ -89,8 +89,14 @@ async fn exchange(address: &str, path: &str, body: Option<&Value>) -> std::io::R
         ..VideoGrants::default()
     };
 
-    let claims =
-        Claims { sub: "chaos".into(), exp: TOKEN_EXPIRY, admin: "operator".into(), video, ..Claims::default() };
+    let claims = Claims {
+        sub: "chaos".into(),
+        exp: TOKEN_EXPIRY,
+        admin: "operator".into(),
+        video,
+        sip: Some(serde_json::json!({ "admin": true })),
+        ..Claims::default()
+    };
     let token = crate::bot::development_token(&claims);
     let (method, body) = body.map_or(("GET", String::new()), |body| ("POST", body.to_string()));
     let request = format!(

@@ -4,7 +4,9 @@
 
 mod command;
 mod membership;
+mod phone;
 mod rooms;
 mod site;
+mod telephone;
 mod unusable_nodes;
 mod webhooks;
