@@ -27,7 +27,7 @@ use crate::limits::{
 use crate::member::MemberId;
 use change::PublishedMembers;
 use ended::Ended;
-use foca::{AccumulatingRuntime, Foca, NoCustomBroadcast, OwnedNotification, PostcardCodec, State, Timer};
+use foca::{AccumulatingRuntime, Foca, Incarnation, NoCustomBroadcast, OwnedNotification, PostcardCodec, State, Timer};
 use foca_config::{foca_config, suspicion};
 use identity::SwimIdentity;
 use rand::SeedableRng as _;
@@ -153,6 +153,10 @@ impl Membership {
         }
         inspect::inspect(payload, self.swim.identity(), self.swim.num_members(), self.swim.iter_membership_state())?;
         let result = self.swim.handle_data(payload, &mut self.runtime);
+
+        // After `TurnUndead`, foca has no timers until it applies the next updates, which may never come.
+        let restarted = self.swim.apply_many(std::iter::empty(), false, &mut self.runtime);
+        self.count_fault(restarted);
         self.collect_outputs(now);
         result.map_err(|error| DatagramError::Refused(error.to_string()))
     }
@@ -262,6 +266,7 @@ impl Membership {
             self.announce_if_isolated(now);
             self.announce_while_settling(now);
             self.announce_to_latest_dead(now);
+            self.remind_all_suspects();
             self.remove_ended(now);
         }
 
@@ -344,7 +349,19 @@ impl Membership {
         }
 
         self.next_reminder = Some(now + REMINDER_INTERVAL);
-        for (suspect, incarnation) in open {
+        self.remind(open);
+    }
+
+    /// Tells all suspected members so. One that has missed its suspicion stays suspected if the node that raised it has renewed its
+    /// identity, which ends foca's timers.
+    fn remind_all_suspects(&mut self) {
+        let suspects = self.swim.iter_members().filter(|member| member.state() == State::Suspect);
+        let suspects: Vec<_> = suspects.map(|member| (member.id().clone(), member.incarnation())).collect();
+        self.remind(suspects);
+    }
+
+    fn remind(&mut self, suspects: Vec<(SwimIdentity, Incarnation)>) {
+        for (suspect, incarnation) in suspects {
             if let Some(payload) = reminder(self.swim.identity(), &suspect, incarnation) {
                 self.send(suspect.address, payload);
             }
@@ -368,6 +385,9 @@ impl Membership {
             self.announce(seed, now);
             self.counts.lonely_announcements += 1;
         }
+
+        // The first node has no seeds, and foca announces nothing while it has no members.
+        self.announce_to_dead(now);
     }
 
     fn announce_while_settling(&mut self, now: Instant) {

@@ -52,6 +52,8 @@ pub struct Node {
     pub alive: bool,
     /// Side of a partition; datagrams cross only between nodes of the same side.
     pub side: usize,
+    /// The node receives nothing, but its datagrams arrive.
+    pub is_deaf: bool,
     boot: u64,
     paused_until: Option<Instant>,
     wake_at: Option<Instant>,
@@ -106,7 +108,16 @@ impl Net {
         let random = self.seed * 1_000 + node as u64 + boot * 77;
         let mut membership = Membership::new(member(node, boot), address(node), random, self.now);
         membership.set_seeds((0..nodes.min(3)).map(address));
-        Node { membership, alive: true, side: 0, boot, paused_until: None, wake_at: None, socket: Vec::new() }
+        Node {
+            membership,
+            alive: true,
+            side: 0,
+            is_deaf: false,
+            boot,
+            paused_until: None,
+            wake_at: None,
+            socket: Vec::new(),
+        }
     }
 
     /// Starts all nodes, one each 20 ms.
@@ -265,7 +276,7 @@ impl Net {
 
         let lost = self.rng.random::<f64>() < self.loss;
         let delay = Duration::from_micros(self.rng.random_range(100..2_000));
-        if !lost && self.nodes[from].side == receiver.side {
+        if !lost && !receiver.is_deaf && self.nodes[from].side == receiver.side {
             self.sent += 1;
             self.in_flight.insert((self.now + delay, self.sent), (number, packet));
         }

@@ -1,6 +1,7 @@
 //! Tests of the membership in a simulated network with virtual time.
 
 mod churn;
+mod cuts;
 mod input;
 mod net;
 
