@@ -63,6 +63,8 @@ pub enum CallStep {
 pub struct CallRoute {
     id: String,
     deadline: Instant,
+    /// The end of attempts that would be the first to reach the room. A later one would lack the time for its answer.
+    last_start: Instant,
     /// The call closes the room, so a repetition that finds no room has succeeded.
     closes: bool,
     /// The call creates a missing room.
@@ -85,6 +87,7 @@ impl CallRoute {
         Self {
             id: call.own_id().unwrap_or(id),
             deadline: now + REQUEST_WAIT_MAX + call.duration(),
+            last_start: now + REQUEST_WAIT_MAX,
             closes: matches!(call, RoomCall::Close | RoomCall::Delete),
             creates: matches!(call, RoomCall::Create { .. }),
             is_absent: false,
@@ -125,7 +128,18 @@ impl CallRoute {
 
     /// The step after an event.
     pub fn handle(&mut self, event: CallEvent, now: Instant) -> CallStep {
+        let is_late = now >= self.last_start && self.uncertain_since.is_none();
         match event {
+            CallEvent::Congested if is_late => {
+                CallStep::Finish(Err(Unavailable::new("too many calls wait at the room's node")))
+            }
+            CallEvent::Surveyed { is_absent: false }
+            | CallEvent::Unreachable { was_sent: false }
+            | CallEvent::Replied(HostReply::NotHere)
+                if is_late =>
+            {
+                CallStep::Finish(Err(Self::timed_out()))
+            }
             CallEvent::Located(Located { host, epoch }) => self.send(host, Some(epoch), now),
             CallEvent::NotFound => CallStep::Survey,
             CallEvent::Surveyed { is_absent: true } if self.creates => {
@@ -213,6 +227,28 @@ mod tests {
             let step = route.handle(CallEvent::Located(at("ND_b", 3)), now + Duration::from_secs(2));
             let CallStep::Send { attempt, .. } = step else { panic!("{step:?}") };
             assert_eq!((attempt.id.as_str(), attempt.repeats_after_ms), ("id", expected));
+        }
+    }
+
+    #[test]
+    fn a_long_call_that_has_not_reached_its_room_in_time_is_refused() {
+        let now = crate::tests::now();
+        let call = RoomCall::PerformRpc { request: Default::default(), timeout_ms: 60_000 };
+        let late = now + REQUEST_WAIT_MAX;
+        for event in [
+            CallEvent::Congested,
+            CallEvent::Unreachable { was_sent: false },
+            CallEvent::Replied(HostReply::NotHere),
+            CallEvent::Surveyed { is_absent: false },
+        ] {
+            let mut route = sent_to_a(&call, now);
+            assert!(matches!(route.handle(event.clone(), now), CallStep::Locate { .. }));
+            assert!(matches!(route.handle(event.clone(), late), CallStep::Finish(Err(_))));
+
+            // The answer to a call that has arrived is still fetched.
+            let mut route = sent_to_a(&call, now);
+            route.handle(CallEvent::Replied(HostReply::Interrupted), late);
+            assert!(matches!(route.handle(event, late), CallStep::Locate { .. }));
         }
     }
 
