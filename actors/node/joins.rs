@@ -229,7 +229,7 @@ impl Rooms {
     pub(crate) fn hints(&self, join: &Join) -> RoomHints {
         let settings = join.claims.room_config.as_ref().map(RoomSettings::from_json);
         let max_participants = settings.map_or(0, |settings| settings.max_participants);
-        RoomHints { max_participants, region: self.region() }
+        RoomHints { max_participants, region: self.region(), is_return: join.parameters.reconnect }
     }
 
     /// Checks that do not need the room.

@@ -21,7 +21,7 @@ impl Rooms {
             request = RoomSettings::of_request(&request).with_preset(preset.clone()).into_request(request);
         }
 
-        let hints = RoomHints { max_participants: request.max_participants, region: self.region() };
+        let hints = RoomHints { max_participants: request.max_participants, region: self.region(), is_return: false };
         // Nodes of 0.3.0 require an epoch. Each attempt sets the one that placement has named.
         let epoch = Epoch { counter: 0, decider: self.node.me.clone() };
         let call = RoomCall::Create { request: Blob::of(&request), epoch };

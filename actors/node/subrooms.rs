@@ -39,7 +39,7 @@ impl Rooms {
     }
 
     async fn join_subroom(&self, join: &Join, ticket: Ticket) -> Result<Session, JoinError> {
-        let hints = RoomHints { max_participants: 0, region: ticket.region.clone() };
+        let hints = RoomHints { max_participants: 0, region: ticket.region.clone(), is_return: false };
         // The search for the host starts a subroom that has run before, so that its host looks for replicas.
         let create = !join.parameters.reconnect && ticket.last_host.is_none();
         let mut join = join.clone();

@@ -74,7 +74,7 @@ describe('latest moves', () => {
   });
 
   it('lists a takeover once, with the failed host', () => {
-    const reports = [event(1, 'replaced'), event(2, 'rescued', { at_ms: 60_100, why: 'from the copy at two' })];
+    const reports = [event(1, 'replaced'), event(2, 'rescued', { at_ms: 60_100, why: 'its copy is sought at two' })];
     expect(lines(reports)).toEqual([['maths continues on two, because one is gone', null]]);
     expect(lines([event(1, 'rescued')])).toEqual([['maths continues on two, because one is gone', null]]);
     expect(lines([event(1, 'rescued', { from: null })])).toEqual([['maths continues on two', 'its host failed']]);

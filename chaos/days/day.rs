@@ -120,7 +120,7 @@ impl Day {
             let Some(open) = self.open.get_mut(&room) else { continue };
             open.asked_at = Some(self.second);
             self.requests += 1;
-            let hints = RoomHints { max_participants: open.meeting.limit, region: String::new() };
+            let hints = RoomHints { max_participants: open.meeting.limit, ..RoomHints::default() };
             let locate = Input::Locate { request: self.requests, room, create: true, hints, failed_host: None };
             self.cluster.input(node, locate);
         }

@@ -160,7 +160,7 @@ mod tests {
     use crate::cost::*;
 
     fn cost(max_participants: u32, peak: Option<u32>) -> Cost {
-        let hints = RoomHints { max_participants, region: String::new() };
+        let hints = RoomHints { max_participants, ..RoomHints::default() };
         Cost::of_room(&"standup".into(), expected_participants(&"standup".into(), &hints, peak))
     }
 

@@ -148,7 +148,7 @@ pub enum MoveRefusal {
         why: String,
     },
     /// The requested target cannot take the room.
-    #[error("{target} cannot take the room: {why}")]
+    #[error("{} cannot take the room: {why}", target.node_id)]
     TargetNotAble {
         /// The requested target.
         target: MemberId,

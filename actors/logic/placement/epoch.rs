@@ -26,6 +26,9 @@ pub struct RoomHints {
     pub max_participants: u32,
     /// Region of the room; empty = unspecified.
     pub region: String,
+    /// A client resumes, so the room has run. The directory node learns this from [`crate::Message::Needed`].
+    #[serde(skip)]
+    pub is_return: bool,
 }
 
 /// The host of a room.

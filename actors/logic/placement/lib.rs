@@ -163,12 +163,13 @@ impl PlacementCore {
         let is_recovering = stall_guard.is_recovering(now);
 
         let mut context = Context { now, me, cluster, is_recovering, floors, needed, rests, effects, to_self };
-        // Registrations are dropped while a link is down.
-        if was_stalled || (has_new_link && change.is_none()) {
+        if was_stalled {
             roles.host.register_now(&mut context);
         }
         if let Some(change) = change {
             roles.cluster_changed(&mut context, change);
+        } else if has_new_link {
+            roles.link_opened(&mut context);
         }
 
         roles.handle(&mut context, input);
@@ -276,8 +277,14 @@ impl Roles {
         self.host.register_now(context);
         self.directory.cluster_changed(context, change);
         self.locator.cluster_changed(context);
-        self.orphan_reports.cluster_changed(context);
+        self.orphan_reports.report_now(context);
         self.balancer.cluster_changed();
+    }
+
+    /// Repeats what was dropped while the link was down. Without it, the directory node would place a room anew.
+    fn link_opened(&mut self, context: &mut Context<'_>) {
+        self.host.register_now(context);
+        self.orphan_reports.report_now(context);
     }
 
     fn handle(&mut self, context: &mut Context<'_>, input: Input) {

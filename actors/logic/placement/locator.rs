@@ -141,5 +141,8 @@ fn send_locate(context: &mut Context<'_>, request: u64, pending: &mut Pending) {
         failed_host: failed_host.clone(),
         hops: 0,
     };
+    if *create && hints.is_return {
+        context.send(directory_node, Message::Needed { room: room.clone() });
+    }
     context.send(directory_node, Message::Locate(locate));
 }

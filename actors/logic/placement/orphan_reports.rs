@@ -53,8 +53,8 @@ impl OrphanReports {
         }
     }
 
-    /// Directory nodes changed: the new ones receive the reports at once.
-    pub(super) fn cluster_changed(&mut self, context: &mut Context<'_>) {
+    /// Repeats all reports, for a directory node that is new or has just been linked.
+    pub(super) fn report_now(&mut self, context: &mut Context<'_>) {
         for (room, orphan) in &mut self.rooms {
             orphan.report_at = context.now + ORPHAN_RETRY;
             send_report(context, room, orphan);

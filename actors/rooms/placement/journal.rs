@@ -45,7 +45,7 @@ pub(crate) fn of_placement(event: &PlacementEvent) -> Option<(EventKind, EventFa
             let from = from.as_ref().map(|from| from.node_id.clone());
             let to = Some(host.node_id.clone());
             let took_ms = ms(*waited);
-            let why = Some(format!("from the copy at {}", replica_at.node_id));
+            let why = Some(format!("its copy is sought at {}", replica_at.node_id));
             (EventKind::Rescued, EventFacts { room: Some(room.clone()), from, to, why, took_ms, ..none })
         }
         PlacementEvent::Lost { room, from, participants } => {

@@ -73,7 +73,7 @@ impl RunningRoom {
         let root = public_name(&self.entry.name).to_owned();
 
         tokio::spawn(async move {
-            let hints = RoomHints { max_participants: 0, region: context.config.node.region.clone() };
+            let hints = RoomHints { max_participants: 0, region: context.config.node.region.clone(), is_return: false };
             let locate = |reply| PlacementMessage::Locate { room: root.into(), create, hints, failed_host, reply };
             let located = ask_within(&placement, PLACEMENT_TIMEOUT, locate).await.and_then(Result::ok);
             let host = located.map(|located| located.host);

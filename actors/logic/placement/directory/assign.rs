@@ -153,7 +153,10 @@ impl Directory {
                 let unreachable = asked.and_then(|asked| asked.waiters.values().find_map(|it| it.failed_host.as_ref()));
                 let lost = before.as_ref().or(reported).or(unreachable).filter(|lost| *lost != from).cloned();
                 let host = from.clone();
-                context.event(PlacementEvent::Rescued { room: room.clone(), host, from: lost, replica_at, waited });
+                // A room that people need may be new.
+                if lost.is_some() || !context.is_needed(&room) {
+                    context.event(PlacementEvent::Rescued { room: room.clone(), host, from: lost, replica_at, waited });
+                }
             }
 
             let standby = context.cluster.standby(&room, from);

@@ -92,7 +92,8 @@ impl Directory {
         let region = context.cluster.member(&from).map(|member| member.region().to_owned()).unwrap_or_default();
 
         // Without participants a room is charged for its peak, which a subroom does not reach again.
-        let hints = RoomHints { max_participants: entry.participants.max(is_subroom(room).into()), region };
+        let hints =
+            RoomHints { max_participants: entry.participants.max(is_subroom(room).into()), region, is_return: false };
         let to = match self.selector.choose(room, &hints, excluded, context.cluster, context.now) {
             Ok(to) => to,
             Err(obstacles) => return Err(MoveRefusal::NoCapacity { why: obstacles.to_string() }),

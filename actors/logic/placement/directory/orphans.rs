@@ -114,6 +114,8 @@ impl Directory {
         let is_earlier_subroom =
             is_subroom(room) && context.floor(room) > self.unplaced.get(room).copied().unwrap_or(0);
         let has_run = entry.is_some() || lost_host().is_some() || self.has_subrooms(room) || is_earlier_subroom;
+        // A directory node that has died with the room's host and started again has only the word of the clients.
+        let has_run = has_run || context.is_needed(room);
         let replica_node = replica_node.filter(|replica_node| context.cluster.is_alive(replica_node));
         replica_node.or_else(|| has_run.then(|| context.me.clone()))
     }

@@ -147,7 +147,7 @@ fn only_a_serving_ready_node_of_the_region_is_preferred() {
         let mut cluster = Membership::default();
         cluster.update(view_of(&me, vec![near, far]));
 
-        let hints = RoomHints { max_participants: 0, region: "eu".to_owned() };
+        let hints = RoomHints { max_participants: 0, region: "eu".to_owned(), is_return: false };
         for seed in 0..50 {
             let host = HostSelector::new(seed).choose(&"r".into(), &hints, |_| false, &cluster, start()).unwrap();
             assert_eq!(host == member("ND_b", 1), able, "{state:?} ready {ready}");

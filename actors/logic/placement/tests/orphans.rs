@@ -397,6 +397,22 @@ fn replicas_are_searched_after_the_loss_of_host_and_standby() {
 }
 
 #[test]
+fn replicas_are_searched_for_an_unknown_room_in_which_a_client_resumes() {
+    let [a, b, c, d] = four_nodes();
+    let room = room_of(&a, &[&a, &b, &c, &d]);
+    for is_return in [false, true] {
+        let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
+        let hints = RoomHints { is_return, ..RoomHints::default() };
+        let locate = Input::Locate { request: 1, room: room.clone().into(), create: true, hints, failed_host: None };
+
+        let asked = TestNode::settled(&b, &[&a, &c, &d]).input(locate);
+        let effects: Vec<Effect> =
+            sent(&asked).into_iter().flat_map(|(_, it)| directory.receive(&b, it.clone())).collect();
+        assert_eq!(assigned(&a, &effects)[0].1.is_some(), is_return);
+    }
+}
+
+#[test]
 fn replicas_are_searched_for_parts_of_a_large_room_that_have_run() {
     let [a, b, c, d] = four_nodes();
     let root = room_of(&a, &[&a, &b, &c, &d]);

@@ -17,7 +17,7 @@ fn idle_nodes_open_rooms_of_any_limit_at_once() {
     for max_participants in [0, 30, 100, 10_000] {
         let mut cluster = Cluster::new(3, 500);
         for number in 0..300 {
-            let hints = RoomHints { max_participants, region: String::new() };
+            let hints = RoomHints { max_participants, ..RoomHints::default() };
             cluster.locate(number % 3, &format!("room-{number}"), hints).unwrap();
         }
         assert!((0..3).all(|node| cluster.rooms(node).len() >= 90), "limit {max_participants}");

@@ -196,6 +196,21 @@ fn rule_3_a_host_registers_as_soon_as_a_link_returns() {
 }
 
 #[test]
+fn rule_8_an_orphan_is_reported_as_soon_as_its_restarted_host_is_linked() {
+    let [a, former, _] = three_nodes();
+    let restarted = member("ND_b", 2);
+    let room = room_of(&restarted, &[&a, &restarted]);
+    let mut standby = TestNode::settled(&a, &[&former]);
+
+    let member = |id| serving(&a, id, 1_000, Load::default());
+    standby.input(Input::View(view_of(&a, vec![member(&a), Member { link: LinkState::Down, ..member(&restarted) }])));
+    standby.input(Input::Orphaned { room: room.into(), epoch: epoch(1, &former), host: former.clone() });
+
+    let effects = standby.set_members(&[&restarted]);
+    assert!(matches!(sent(&effects)[..], [(to, Message::Orphaned { .. })] if *to == restarted), "{effects:?}");
+}
+
+#[test]
 fn rule_3_the_successor_records_only_the_epoch() {
     let [a, b, c] = three_nodes();
     let room = room_of(&b, &[&a, &b, &c]);

@@ -28,7 +28,7 @@ fn forty_subrooms_spread_evenly_without_load_reports() {
     for pause_ms in [0, 100, 1_500] {
         let mut cluster = Cluster::new(4, 1_000);
         // The limit of the whole room says nothing about one subroom.
-        let hints = RoomHints { max_participants: 10_000, region: String::new() };
+        let hints = RoomHints { max_participants: 10_000, ..RoomHints::default() };
         for number in 0..40 {
             cluster.locate(number % 4, &subroom_of("hall", number), hints.clone()).unwrap();
             cluster.run(pause_ms);
@@ -63,7 +63,7 @@ fn the_first_subroom_avoids_the_busier_node_of_its_root() {
 fn a_subroom_prefers_its_region_until_the_measured_load_fills_it() {
     let mut cluster = Cluster::new(2, 1_000);
     cluster.metadata(1).region = "eu".into();
-    let hints = RoomHints { max_participants: 0, region: "eu".into() };
+    let hints = RoomHints { max_participants: 0, region: "eu".into(), is_return: false };
     let hosts = [[0, 995], [0, 1_000], [1_000, 1_000]].map(|loads| {
         (0..2).for_each(|node| cluster.metadata(node).load.egress_mbps = loads[node]);
         cluster.gossip();
