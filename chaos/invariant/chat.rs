@@ -2,7 +2,7 @@
 //! Partitions may lose messages, and so may a connection whose host has failed.
 
 use crate::bot::{BotEvent, BotLog, Message};
-use crate::history::{FaultClass, History};
+use crate::history::{FaultClass, History, InjectedFault};
 
 /// Time until a message has arrived, milliseconds.
 const ARRIVED_MS: u64 = 3_000;
@@ -75,10 +75,21 @@ pub(super) fn missing(history: &History, sender: &BotLog, receiver: &BotLog) -> 
         .filter(|(number, at_ms)| {
             (present_ms..history.ended_ms.saturating_sub(ARRIVED_MS)).contains(at_ms)
                 && !received.contains(number)
-                && !has_left(sender, *at_ms + ARRIVED_MS)
-                && !has_left(receiver, *at_ms + ARRIVED_MS)
+                && !has_left(sender, due_ms(history, *at_ms))
+                && !has_left(receiver, due_ms(history, *at_ms))
         })
         .collect()
+}
+
+/// Time by which a message has arrived. While datagrams are lost, each repetition doubles the pause before the next.
+fn due_ms(history: &History, sent_ms: u64) -> u64 {
+    let losses = history.faults_at(sent_ms, sent_ms).filter(|fault| loses_datagrams(fault));
+    losses.map(|fault| fault.to_ms).fold(sent_ms, u64::max).saturating_add(ARRIVED_MS)
+}
+
+/// True for `PacketLoss` and `LowBandwidth`.
+fn loses_datagrams(fault: &InjectedFault) -> bool {
+    matches!(fault.kind.as_str(), "loss" | "thin")
 }
 
 /// True for a message that the faults around its time may have taken.
@@ -101,9 +112,7 @@ fn is_lost_in_migration(history: &History, sender: &BotLog, at_ms: u64) -> bool 
     let moves = |(moved_ms, event): &(u64, BotEvent)| {
         matches!(event, BotEvent::AddressChanged { .. }) && (at_ms..at_ms + MIGRATION_MS).contains(moved_ms)
     };
-    // `PacketLoss` and `LowBandwidth`.
-    let loses = |kind: &str| matches!(kind, "loss" | "thin");
-    sender.events.iter().any(moves) && history.faults_at(at_ms, at_ms).any(|fault| loses(&fault.kind))
+    sender.events.iter().any(moves) && history.faults_at(at_ms, at_ms).any(loses_datagrams)
 }
 
 /// True for a message to a failed host whose standby then took over the connection. SDKs send messages again only when they resume.

@@ -7,6 +7,8 @@ use crate::history::{FaultClass, History, RECOVERY_MS};
 
 /// Longest silence of 95 % of the bots, milliseconds.
 const SILENCE_MS: u64 = 300;
+/// Time after a resume in which nodes do not ask for another, because SDKs would end the session.
+const RESUME_SETTLE_MS: u64 = 3_000;
 
 pub(super) fn judge(history: &History) -> Vec<String> {
     let mut broken = Vec::new();
@@ -33,12 +35,28 @@ pub(super) fn judge(history: &History) -> Vec<String> {
         }
 
         let silence = percentile(&FaultCost::of(history, operation).gaps, 0.95).unwrap_or(0);
-        if silence > history.with_slack(SILENCE_MS) {
+        let delay_ms = if has_delayed_resume(history, operation.from_ms, until_ms) { RESUME_SETTLE_MS } else { 0 };
+        if silence > history.with_slack(SILENCE_MS) + delay_ms {
             broken.push(format!("a {} at {} ms caused {silence} ms of silence", operation.kind, operation.from_ms));
         }
     }
 
     broken
+}
+
+/// Whether two planned operations have made one bot resume twice, the second time as early as nodes allow.
+fn has_delayed_resume(history: &History, from_ms: u64, until_ms: u64) -> bool {
+    let nearby = history.faults_at(from_ms, until_ms).filter(|fault| fault.class == FaultClass::Planned);
+    let is_delayed = |[first, second]: &[u64; 2]| {
+        (from_ms..until_ms).contains(second) && (second - first).abs_diff(RESUME_SETTLE_MS) < SILENCE_MS
+    };
+
+    nearby.count() > 1
+        && history.bot_logs.iter().any(|log| {
+            let resumes = log.events.iter().filter(|(_, event)| matches!(event, BotEvent::Resumed { .. }));
+            let times: Vec<u64> = resumes.map(|(at_ms, _)| *at_ms).collect();
+            times.array_windows().any(is_delayed)
+        })
 }
 
 #[cfg(test)]

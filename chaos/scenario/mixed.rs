@@ -1,5 +1,6 @@
 //! Random faults, alone or during a planned operation.
 
+use crate::fault::Fault;
 use crate::plan::Plan;
 
 pub(super) fn draw(plan: &mut Plan) {
@@ -18,6 +19,12 @@ pub(super) fn draw(plan: &mut Plan) {
             _ => {
                 let (operation_ms, operation) = plan.planned_operation();
                 let after_ms = plan.random_ms(0, 1_500);
+                // A duplicate needs its original to run, and its address to be free.
+                if matches!((&operation, &fault), (Fault::Restart(_), Fault::DuplicateNode(_))) {
+                    plan.add(operation_ms, operation);
+                    plan.add(duration_ms, fault);
+                    continue;
+                }
                 plan.add_overlapping(vec![(0, operation_ms, operation), (after_ms, duration_ms, fault)]);
             }
         }
