@@ -8,7 +8,9 @@ use std::collections::BTreeSet;
 pub(crate) fn members_table(cluster: &ClusterBody) -> String {
     let heads = ["NODE", "STATE", "ADDRESS", "REGION", "ROLES", "CPU", "EGRESS", "ROOMS", "PARTICIPANTS", "VERSION"];
     let rows = cluster.members.iter().map(|member| {
-        let usage = member.load.as_ref().zip(member.capacity.as_ref());
+        let load = if is_living(member) { member.load.as_ref() } else { None };
+        let rooms = if is_living(member) { member.rooms } else { None };
+        let usage = load.zip(member.capacity.as_ref());
         let roles: Vec<String> = member.roles.iter().flatten().map(text).collect();
         let own = if member.node_id == cluster.node_id { " *" } else { "" };
         vec![
@@ -19,13 +21,18 @@ pub(crate) fn members_table(cluster: &ClusterBody) -> String {
             roles.join(","),
             text(&usage.map(|(load, capacity)| format!("{}/{}m", load.cpu_millicores, capacity.cpu_millicores))),
             text(&usage.map(|(load, capacity)| format!("{}/{} Mbps", egress_mbps(load), capacity.egress_mbps))),
-            text(&member.rooms),
-            text(&member.load.as_ref().map(|load| load.participants)),
+            text(&rooms),
+            text(&load.map(|load| load.participants)),
             text(&member.version),
         ]
     });
-    let living = cluster.members.iter().filter(|member| member.state != "dead" && member.state != "left");
+    let living = cluster.members.iter().filter(|member| is_living(member));
     table(&heads, rows.collect()) + &living.flat_map(problems).collect::<String>()
+}
+
+/// The figures and problems of other members are outdated.
+fn is_living(member: &MemberBody) -> bool {
+    member.state != "dead" && member.state != "left"
 }
 
 /// The region, followed by the zone if the node has one.
