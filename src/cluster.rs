@@ -38,7 +38,7 @@ pub(crate) fn keys(config: &Config) -> Result<Option<ClusterKeys>, KeyError> {
     if cluster.key.is_empty() {
         return Ok(None);
     }
-    ClusterKeys::parse(cluster.key.reveal(), &KeySource::Variable("STARLING_CLUSTER_KEY")).map(Some)
+    ClusterKeys::parse(cluster.key.reveal(), &KeySource::Variable("cluster.key or STARLING_CLUSTER_KEY")).map(Some)
 }
 
 /// The configured data directory, if any.

@@ -200,10 +200,10 @@ pub(crate) fn storage_directory(config: &Config) -> Option<PathBuf> {
 
 fn turn_server(server: &config::TurnServer) -> TurnServer {
     let config::TurnServer { host, port, protocol, username, credential, secret, ttl, secret_file: _ } = server.clone();
-    let (scheme, transport) = match protocol.as_str() {
-        "tls" => ("turns", "tcp"),
-        "tcp" => ("turn", "tcp"),
-        _ => ("turn", "udp"),
+    let (scheme, transport) = match protocol {
+        config::TurnProtocol::Tls => ("turns", "tcp"),
+        config::TurnProtocol::Tcp => ("turn", "tcp"),
+        config::TurnProtocol::Udp => ("turn", "udp"),
     };
 
     // URLs need brackets around IPv6 addresses.

@@ -87,6 +87,9 @@ pub fn start_warnings(config: &Config) -> Vec<Warning> {
 
     let problems = config.webhook.urls.iter().filter_map(|url| starling_webhooks::url_problem(url));
     warnings.extend(problems.map(|problem| warning("webhook.urls", problem.to_owned())));
+    let unknown = config.webhook.filter_params.unknown_events();
+    warnings.extend(unknown.map(|event| warning("webhook.filter_params", format!("no event is named {event:?}"))));
+
     if !config.tls.domain.is_empty() && config.declines_data_dir() {
         let text =
             "without data_dir, each start orders a new certificate, and Let's Encrypt issues at most five per week";

@@ -56,7 +56,7 @@ pub use secrets::{DEV_KEY, DEV_SECRET};
 use section::cidr_errors;
 pub use section::{
     Audio, CodecSpec, CongestionControl, Filter, Logging, PlayoutDelay, PortRange, Prometheus, Recording, Report, Room,
-    Rtc, Signal, TurnServer, Upload, Video, is_block,
+    Rtc, Signal, TurnProtocol, TurnServer, Upload, Video, is_block,
 };
 pub use shared::shared_settings;
 pub use starling_access::AdminRole;
@@ -317,7 +317,7 @@ impl Config {
         errors.extend(cidr_errors("trusted_proxies", &self.trusted_proxies));
 
         let wrong = self.rtc.turn_servers.iter().find(|server| !server.is_valid());
-        let rule = "a list of servers, each with host, port, and the protocol udp, tcp or tls";
+        let rule = "a list of servers, each with host and port";
         errors.extend(wrong.map(|server| bounds(("rtc.turn_servers", quoted(&server.host), rule))));
         errors.extend(self.room.enabled_codecs.iter().filter_map(|spec| spec.codec().err()));
         errors

@@ -179,8 +179,8 @@ pub struct TurnServer {
     pub host: String,
     /// Port.
     pub port: u16,
-    /// `udp`, `tcp` or `tls`.
-    pub protocol: String,
+    /// Transport between clients and the server.
+    pub protocol: TurnProtocol,
     /// User name of all clients.
     pub username: String,
     /// Password of all clients.
@@ -193,11 +193,23 @@ pub struct TurnServer {
     pub ttl: u32,
 }
 
+/// Transport to a TURN server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum TurnProtocol {
+    /// UDP.
+    Udp,
+    /// TCP.
+    Tcp,
+    /// TLS over TCP.
+    Tls,
+}
+
 impl TurnServer {
     /// Whether clients can use the server's address.
     #[must_use]
     pub fn is_valid(&self) -> bool {
-        !self.host.is_empty() && self.port > 0 && ["udp", "tcp", "tls"].contains(&self.protocol.as_str())
+        !self.host.is_empty() && self.port > 0
     }
 }
 
@@ -206,7 +218,7 @@ impl Default for TurnServer {
         Self {
             host: String::new(),
             port: 3478,
-            protocol: "udp".to_owned(),
+            protocol: TurnProtocol::Udp,
             username: String::new(),
             credential: Secret::default(),
             secret: Secret::default(),
