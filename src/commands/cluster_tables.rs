@@ -9,7 +9,7 @@ pub(crate) fn members_table(cluster: &ClusterBody) -> String {
     let heads = ["NODE", "STATE", "ADDRESS", "REGION", "ROLES", "CPU", "EGRESS", "ROOMS", "PARTICIPANTS", "VERSION"];
     let rows = cluster.members.iter().map(|member| {
         let load = if is_living(member) { member.load.as_ref() } else { None };
-        let rooms = if is_living(member) { member.rooms } else { None };
+        let rooms = is_living(member).then_some(member.rooms);
         let usage = load.zip(member.capacity.as_ref());
         let roles: Vec<String> = member.roles.iter().flatten().map(text).collect();
         let own = if member.node_id == cluster.node_id { " *" } else { "" };
@@ -189,7 +189,7 @@ mod tests {
         let expected = [
             "NODE       STATE     ADDRESS      REGION  ROLES  CPU       EGRESS       ROOMS  PARTICIPANTS  VERSION",
             "a *        serving   127.0.0.1:1  -       room   50/2000m  5/1000 Mbps  2      3             1",
-            "long-name  dead      127.0.0.1:1  -              -         -            0      -             -",
+            "long-name  dead      127.0.0.1:1  -              -         -            -      -             -",
             "c          cordoned  127.0.0.1:1  -              -         -            0      -             -",
         ];
         assert_eq!(Vec::from_iter(printed.lines()), expected);

@@ -20,4 +20,9 @@ fn a_seed_repeats_its_history_with_and_without_the_log() {
 #[test]
 fn generated_histories_keep_the_invariants() {
     assert_eq!(run(&["--from=44", "--seeds=2"]), "2 seeds from 44, 0 failed\n");
+
+    // Cuts of links and in one direction, and nodes that return from a power loss before they are missed.
+    for seed in ["33", "177", "205", "259", "325", "550"] {
+        run(&["--seed", seed]);
+    }
 }
