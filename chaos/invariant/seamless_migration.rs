@@ -1,7 +1,7 @@
 //! Clients that can be migrated lose no WebSocket in a planned operation, nor are they asked to resume.
 
 use crate::bot::{BotEvent, BotLog};
-use crate::history::{FaultClass, History, RECOVERY_MS};
+use crate::history::{FaultClass, History, InjectedFault, RECOVERY_MS};
 
 /// Time after a join or resume until a bot is judged again, milliseconds.
 const SETTLED_MS: u64 = 5_000;
@@ -10,7 +10,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
     let mut broken = Vec::new();
     for operation in history.faults.iter().filter(|fault| fault.class == FaultClass::Planned) {
         let until_ms = operation.to_ms + RECOVERY_MS;
-        if history.faults_at(operation.from_ms, until_ms).any(|other| other.class != FaultClass::Planned) {
+        if history.faults_at(operation.from_ms, until_ms).any(closes_websockets) {
             continue;
         }
         for log in history.bot_logs.iter().filter(|log| log.is_migratable) {
@@ -21,6 +21,11 @@ pub(super) fn judge(history: &History) -> Vec<String> {
     }
 
     broken
+}
+
+/// A node that gives its address to a duplicate has no next process to take its WebSockets.
+fn closes_websockets(fault: &InjectedFault) -> bool {
+    fault.class != FaultClass::Planned || (fault.kind == "twin" && fault.nodes.len() > 1)
 }
 
 /// Time and reason of the first loss of the WebSocket after the bot had settled.
