@@ -72,7 +72,11 @@ impl Phone {
 
 impl Call {
     fn next_packet(&mut self) -> Option<(SocketAddr, Vec<u8>)> {
-        let remote = self.dialog.agreement().filter(|_| self.dialog.is_established())?.remote;
+        if !self.dialog.is_established() {
+            return None;
+        }
+
+        let remote = self.dialog.agreement()?.remote;
         let first = self.sent_packets * PACKET_SAMPLES;
         let mut packet = vec![0x80, Codec::Pcmu as u8];
         packet.extend((self.sent_packets as u16).to_be_bytes());
