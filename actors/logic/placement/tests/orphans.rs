@@ -576,6 +576,7 @@ fn a_full_node_takes_a_new_room_only_while_people_need_it() {
         let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
         let mut host = TestNode::settled(&d, &[&a, &b, &c]);
         see(&mut directory, |member| member.metadata.as_mut().unwrap().load.cpu_millicores = 1_200);
+        directory.input(Input::RefusesNewRooms(true));
         host.input(Input::RefusesNewRooms(true));
 
         if let Some(ms) = needed_ms_ago {
@@ -586,7 +587,7 @@ fn a_full_node_takes_a_new_room_only_while_people_need_it() {
         for (_, message) in sent(&directory.receive(&c, asked(&c, &room, true))).into_iter().filter(|it| *it.0 == d) {
             host.receive(&a, message.clone());
         }
-        host.hosted_epoch(&room).is_some()
+        host.hosted_epoch(&room).or(directory.hosted_epoch(&room)).is_some()
     };
     assert_eq!([None, Some(100), Some(11_000)].map(hosts), [false, true, false]);
 }

@@ -5,6 +5,7 @@ use crate::effect::RoomEffect;
 use crate::room::tests::*;
 use crate::subjects::agents::Agents;
 use starling_actor_types::blob::Blob;
+use starling_actor_types::ids::Ids;
 use starling_protocol::livekit::{JobStatus, JobType};
 use std::collections::BTreeSet;
 
@@ -361,6 +362,7 @@ fn room_refuses_too_many_dispatches() {
 fn room_that_started_without_its_document_continues_the_merged_dispatches() {
     let (former, job, _) = Room::with_agent();
     let mut room = Room::new();
+    room.state.ids = Ids::from_seed(8);
     room.state.room.sid = "RM_second".into();
     room.configure(serde_json::json!({ "agents": [{ "agentName": "scribe" }] }));
 
