@@ -19,6 +19,7 @@ use std::future::pending;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
+use tokio::task::AbortHandle;
 
 /// The links that the handle requests.
 #[derive(Clone, Debug, Default)]
@@ -50,6 +51,8 @@ pub(crate) struct LinkManager {
     /// Authenticated connections that are not yet open; at most one per member, and one more that replaces it.
     waiting: BTreeMap<u64, Waiting>,
     open: BTreeMap<u64, Closer>,
+    /// At most one dial per member. Of two, each would replace the other's link and cause a further dial, for ever.
+    dials: BTreeMap<MemberId, AbortHandle>,
     outcomes: mpsc::Sender<Outcome>,
     finished: mpsc::Receiver<Outcome>,
 }
@@ -81,6 +84,7 @@ impl LinkManager {
             events,
             waiting: BTreeMap::new(),
             open: BTreeMap::new(),
+            dials: BTreeMap::new(),
             outcomes,
             finished,
         }
@@ -149,6 +153,8 @@ impl LinkManager {
         match outcome {
             Outcome::Probed { member, refused } => self.table.probed(&member, refused, now),
             Outcome::Dialled { member, result } => {
+                // The outcome may be that of the dial before.
+                self.abort_dial(&member);
                 let result = result.map(|(connection, protocol)| {
                     let link = connection.link;
                     self.waiting
@@ -239,16 +245,26 @@ impl LinkManager {
         let _ = self.events.send(event).await;
     }
 
-    fn dial(&self, member: MemberId, address: SocketAddr) {
+    fn abort_dial(&mut self, member: &MemberId) {
+        if let Some(dial) = self.dials.remove(member) {
+            dial.abort();
+        }
+    }
+
+    fn dial(&mut self, member: MemberId, address: SocketAddr) {
+        // A member that was dead for a moment can still have a dial from before.
+        self.abort_dial(&member);
+        let dialled_member = member.clone();
         let local = Arc::clone(&self.local);
         let outcomes = self.outcomes.clone();
-        tokio::spawn(async move {
+        let dial = tokio::spawn(async move {
             let greeting = local.greeting(Purpose::Link);
             let dialled = handshake::dial(address, &local.tls, &local.keys, &greeting).await;
             let result = dial_result(&member, dialled);
             // Sending fails when the links were stopped.
             let _ = outcomes.send(Outcome::Dialled { member, result }).await;
         });
+        self.dials.insert(dialled_member, dial.abort_handle());
     }
 
     fn probe(&self, member: MemberId, address: SocketAddr) {
