@@ -5,6 +5,7 @@
 //! After every input, drain [`Membership::poll_output`] and sleep until [`Membership::next_deadline`]. Read waiting
 //! datagrams before a `tick`: after a stall they include the answers to probes.
 
+mod announcements;
 mod change;
 mod ended;
 mod foca_config;
@@ -20,19 +21,17 @@ pub use change::{MembershipChange, Output};
 pub use inspect::DatagramError;
 
 use crate::limits::{
-    ABSENT_SEED_ANNOUNCE_INTERVAL, HEAL_ANNOUNCEMENTS_MAX, HEAL_PAUSE, ISOLATED_ANNOUNCE_INTERVAL, SEED_ADDRESSES_MAX,
-    SETTLING_ANNOUNCEMENTS, SETTLING_MEMBERS_MIN, SETTLING_TIME, SWIM_ENDED_FEW, SWIM_GOSSIP_DELAY,
-    SWIM_SENDS_WAITING_MAX,
+    ABSENT_SEED_ANNOUNCE_INTERVAL, HEAL_PAUSE, ISOLATED_ANNOUNCE_INTERVAL, SEED_ADDRESSES_MAX, SETTLING_TIME,
+    SWIM_GOSSIP_DELAY, SWIM_SENDS_WAITING_MAX,
 };
 use crate::member::MemberId;
 use change::PublishedMembers;
 use ended::Ended;
-use foca::{AccumulatingRuntime, Foca, Incarnation, NoCustomBroadcast, OwnedNotification, PostcardCodec, State, Timer};
+use foca::{AccumulatingRuntime, Foca, NoCustomBroadcast, OwnedNotification, PostcardCodec, State, Timer};
 use foca_config::{foca_config, suspicion};
 use identity::SwimIdentity;
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
-use reminder::{REMINDER_INTERVAL, reminder};
 use std::collections::{BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
@@ -331,43 +330,6 @@ impl Membership {
         })
     }
 
-    /// Repeats the open suspicions that this node has raised to the suspected members.
-    fn remind_suspects(&mut self, now: Instant) {
-        let open = self.timers.iter().filter_map(|timer| match timer {
-            Timer::ChangeSuspectToDown { member_id, incarnation, .. } if !self.is_refuted_suspicion(timer) => {
-                Some((member_id.clone(), *incarnation))
-            }
-            _ => None,
-        });
-        let open: Vec<_> = open.collect();
-        if open.is_empty() {
-            self.next_reminder = None;
-            return;
-        }
-        if now < *self.next_reminder.get_or_insert(now + REMINDER_INTERVAL) {
-            return;
-        }
-
-        self.next_reminder = Some(now + REMINDER_INTERVAL);
-        self.remind(open);
-    }
-
-    /// Tells all suspected members so. One that has missed its suspicion stays suspected if the node that raised it has renewed its
-    /// identity, which ends foca's timers.
-    fn remind_all_suspects(&mut self) {
-        let suspects = self.swim.iter_members().filter(|member| member.state() == State::Suspect);
-        let suspects: Vec<_> = suspects.map(|member| (member.id().clone(), member.incarnation())).collect();
-        self.remind(suspects);
-    }
-
-    fn remind(&mut self, suspects: Vec<(SwimIdentity, Incarnation)>) {
-        for (suspect, incarnation) in suspects {
-            if let Some(payload) = reminder(self.swim.identity(), &suspect, incarnation) {
-                self.send(suspect.address, payload);
-            }
-        }
-    }
-
     fn send(&mut self, to: SocketAddr, payload: bytes::Bytes) {
         if self.sends_waiting >= SWIM_SENDS_WAITING_MAX {
             self.counts.sends_dropped += 1;
@@ -375,65 +337,6 @@ impl Membership {
         }
         self.sends_waiting += 1;
         self.outputs.push_back(Output::Send { to, payload });
-    }
-
-    fn announce_if_isolated(&mut self, now: Instant) {
-        if self.swim.num_members() > 0 {
-            return;
-        }
-        for seed in self.seeds.clone() {
-            self.announce(seed, now);
-            self.counts.lonely_announcements += 1;
-        }
-
-        // The first node has no seeds, and foca announces nothing while it has no members.
-        self.announce_to_dead(now);
-    }
-
-    fn announce_while_settling(&mut self, now: Instant) {
-        let known = self.swim.num_members();
-        if known < SETTLING_MEMBERS_MIN || self.settling_until.is_none_or(|until| now >= until) {
-            return;
-        }
-        let addresses: Vec<_> = self.published.addresses().collect();
-        for address in addresses.into_iter().cycle().skip(self.settling_asked % known).take(SETTLING_ANNOUNCEMENTS) {
-            self.announce(address, now);
-            self.settling_asked += 1;
-        }
-    }
-
-    /// Groups that have never been in contact cannot find each other by gossip; their common seeds connect them.
-    fn announce_to_absent_seeds(&mut self, now: Instant) {
-        let absent: Vec<_> = self.seeds.iter().copied().filter(|seed| !self.published.contains(*seed)).collect();
-        for seed in absent {
-            self.announce(seed, now);
-        }
-    }
-
-    /// Announces this node to dead members. After a partition each side considers the other dead, and foca's identities
-    /// cannot return from the dead: every node has to renew its own. Gossip does that at random times, these
-    /// announcements do it at once.
-    fn announce_to_dead(&mut self, now: Instant) {
-        for address in self.ended.latest_dead().into_iter().take(HEAL_ANNOUNCEMENTS_MAX) {
-            self.announce(address, now);
-        }
-    }
-
-    /// Announces this node to the member that died last, and to one more of the latest. foca chooses among all ended
-    /// members, most of which never return when nodes come and go.
-    fn announce_to_latest_dead(&mut self, now: Instant) {
-        if self.ended.len() <= SWIM_ENDED_FEW {
-            return;
-        }
-
-        let mut dead = self.ended.latest_dead();
-        dead.truncate(HEAL_ANNOUNCEMENTS_MAX);
-        let Some((last, earlier)) = dead.split_first() else { return };
-
-        self.dead_asked += 1;
-        for address in earlier.get(self.dead_asked % earlier.len().max(1)).into_iter().chain([last]) {
-            self.announce(*address, now);
-        }
     }
 
     fn remove_ended(&mut self, now: Instant) {
