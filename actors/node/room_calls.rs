@@ -100,6 +100,9 @@ impl Rooms {
                         match self.locate_room(room, hints.clone(), create, failed_host).await {
                             Ok(located) => CallEvent::Located(located),
                             Err(JoinError::RoomNotFound) => CallEvent::NotFound,
+                            Err(_) if route.awaits_its_host() && !self.local().is_closing() => {
+                                CallEvent::Unreachable { was_sent: false }
+                            }
                             Err(error) => return Err(CallFailure::Placement(error)),
                         }
                     }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use starling_actor_types::blob::Blob;
 use std::collections::VecDeque;
 
-/// Age at which a call leaves the log, milliseconds: three times as long as a caller repeats it.
+/// Age at which an answered call leaves the log, milliseconds: three times as long as a caller repeats it.
 const CALL_KEPT_MS: i64 = 30_000;
 /// Calls in the log. The oldest is dropped first.
 const LOGGED_CALLS_MAX: usize = 4_096;
@@ -28,6 +28,14 @@ pub struct LoggedCall {
     pub is_merged: bool,
 }
 
+impl LoggedCall {
+    /// Unix time in milliseconds after which the call may leave the log.
+    fn kept_until_ms(&self) -> i64 {
+        let awaited_ms = self.awaits.as_ref().map_or(0, |(_, timeout_ms)| i64::from(*timeout_ms));
+        self.at_ms.saturating_add(awaited_ms + CALL_KEPT_MS)
+    }
+}
+
 /// The log, oldest call first.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -40,17 +48,25 @@ pub struct CallLog {
 impl CallLog {
     /// Adds a call, or replaces the one with its id. Ages are relative to this call, so that replicas drop the same ones.
     pub(crate) fn push(&mut self, call: LoggedCall) {
-        let oldest_ms = call.at_ms.saturating_sub(CALL_KEPT_MS);
-        self.calls.retain(|other| other.id != call.id);
+        self.calls.retain(|other| {
+            if other.id == call.id {
+                return false;
+            }
+            let is_kept = other.kept_until_ms() >= call.at_ms;
+            if !is_kept {
+                self.forgotten_ms = self.forgotten_ms.max(other.at_ms);
+            }
+            is_kept
+        });
         self.calls.push_back(call);
 
         let mut bytes = self.answer_bytes();
-        while let Some(first) = self.calls.front()
-            && (first.at_ms < oldest_ms || self.calls.len() > LOGGED_CALLS_MAX || bytes > LOGGED_BYTES_MAX)
-        {
-            bytes -= first.answer.len();
-            self.forgotten_ms = self.forgotten_ms.max(first.at_ms);
-            self.calls.pop_front();
+        while self.calls.len() > LOGGED_CALLS_MAX || bytes > LOGGED_BYTES_MAX {
+            // The next host needs the calls that wait, and a room has too few of them to fill the log.
+            let oldest = self.calls.iter().position(|call| call.awaits.is_none()).unwrap_or(0);
+            let Some(dropped) = self.calls.remove(oldest) else { break };
+            bytes -= dropped.answer.len();
+            self.forgotten_ms = self.forgotten_ms.max(dropped.at_ms);
         }
     }
 
@@ -115,6 +131,17 @@ mod tests {
         (3..3 + LOGGED_CALLS_MAX).for_each(|id| log.push(call(id, 13 + CALL_KEPT_MS, 0)));
         assert_eq!(log.calls().len(), LOGGED_CALLS_MAX);
         assert!(!log.reaches_back_to(12 + CALL_KEPT_MS) && log.reaches_back_to(13 + CALL_KEPT_MS));
+    }
+
+    #[test]
+    fn a_call_stays_while_it_waits_for_its_client() {
+        let mut log = CallLog::default();
+        log.push(LoggedCall { awaits: Some(("PA_a".into(), 600_000)), ..call(0, 10, 0) });
+        (1..=LOGGED_CALLS_MAX).for_each(|id| log.push(call(id, 600_000, 1_000)));
+        assert!(log.find("0").is_some() && log.find("1").is_none());
+
+        log.push(call(1, 600_011 + CALL_KEPT_MS, 0));
+        assert!(log.find("0").is_none());
     }
 
     #[test]

@@ -69,6 +69,8 @@ pub struct CallRoute {
     closes: bool,
     /// The call creates a missing room.
     creates: bool,
+    /// The call waits for a client, which may have begun to work on it.
+    calls_client: bool,
     /// A survey has found the room on no node. An earlier creation could replace a room that has just lost its host.
     is_absent: bool,
     failures: u32,
@@ -90,6 +92,7 @@ impl CallRoute {
             last_start: now + REQUEST_WAIT_MAX,
             closes: matches!(call, RoomCall::Close | RoomCall::Delete),
             creates: matches!(call, RoomCall::Create { .. }),
+            calls_client: matches!(call, RoomCall::PerformRpc { .. }),
             is_absent: false,
             failures: 0,
             sent: None,
@@ -116,6 +119,12 @@ impl CallRoute {
     #[must_use]
     pub fn timed_out() -> Unavailable {
         Unavailable::new("the room is moving, or its node does not answer")
+    }
+
+    /// Whether the call goes on although placement has no host for its room. A host that may have applied it can return with the answer.
+    #[must_use]
+    pub fn awaits_its_host(&self) -> bool {
+        self.uncertain_since.is_some() && !self.is_absent
     }
 
     /// The first step. `host` is this node if it hosts the room.
@@ -145,6 +154,9 @@ impl CallRoute {
             CallEvent::Surveyed { is_absent: true } if self.creates => {
                 self.is_absent = true;
                 self.locate(Duration::ZERO, None)
+            }
+            CallEvent::Surveyed { is_absent: true } if self.calls_client && self.uncertain_since.is_some() => {
+                self.replied(HostReply::Forgotten, now)
             }
             CallEvent::Surveyed { is_absent: true } => {
                 CallStep::Finish(Ok(RoomAnswer::done(self.closes && self.uncertain_since.is_some())))
