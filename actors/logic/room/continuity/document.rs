@@ -30,7 +30,7 @@ pub(crate) const RELIABLE_CACHE_MESSAGES: usize = 2_048;
 pub(crate) const RELIABLE_CACHE_BYTES: usize = 8 * 1024 * 1024;
 /// Nonces of user packets remembered per participant, to drop duplicates. The oldest is dropped first.
 pub(crate) const NONCES_MAX: usize = 128;
-/// Removed sessions that a document remembers. The oldest is dropped first.
+/// Removed sessions that a document remembers, and as many that have left. The oldest is dropped first.
 pub(crate) const REMOVED_MAX: usize = 128;
 /// Sessions in one document. Further ones are dropped and counted.
 pub const DOCUMENT_SESSIONS_MAX: usize = 20_000;
@@ -105,6 +105,9 @@ pub struct RoomRecord {
     /// Sids of the sessions that were last removed from the room, oldest first. Another host's document may still have them.
     #[serde(skip_serializing_if = "VecDeque::is_empty")]
     pub removed: VecDeque<String>,
+    /// The same for the sessions that came from an earlier host, and whose clients have left.
+    #[serde(skip_serializing_if = "VecDeque::is_empty")]
+    pub left: VecDeque<String>,
     /// The other parts of a large room.
     #[serde(skip_serializing_if = "PartsRecord::is_empty")]
     pub parts: PartsRecord,

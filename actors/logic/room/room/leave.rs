@@ -101,6 +101,8 @@ impl RoomState {
         if let Some(session) = member.session() {
             if is_removed {
                 self.room.remember_removal(sid);
+            } else if reason == DisconnectReason::ClientInitiated && info.joined_at_ms <= self.calendar.unix_ms {
+                self.room.remember_leave(sid);
             }
             let now_ms = self.calendar.unix_ms(now);
             self.room.omitted_values.keep(&member.info, &session.record.claims, now_ms);

@@ -59,9 +59,13 @@ impl RoomState {
         self.attendances.merge(attendances);
         self.meeting.merge(meeting);
 
-        for sid in &room.removed {
-            if self.members.get(sid).is_some_and(|member| member.session().is_some()) {
-                self.disconnect(sid, DisconnectReason::ParticipantRemoved, Action::Disconnect, now);
+        for (sids, reason) in
+            [(&room.removed, DisconnectReason::ParticipantRemoved), (&room.left, DisconnectReason::ClientInitiated)]
+        {
+            for sid in sids {
+                if self.members.get(sid).is_some_and(|member| member.session().is_some()) {
+                    self.disconnect(sid, reason, Action::Disconnect, now);
+                }
             }
         }
 
@@ -71,7 +75,7 @@ impl RoomState {
             self.merge_cursor(&record, &end);
             if self.members.contains(&sid) {
                 self.merge_session(&sid, record, now);
-            } else if !self.room.removed.contains(&sid) && self.yields_identity(&record, now) {
+            } else if !self.room.has_ended(&sid) && self.yields_identity(&record, now) {
                 theirs.insert(sid, record);
             }
         }

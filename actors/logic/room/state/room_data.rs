@@ -78,9 +78,15 @@ pub(crate) struct RoomData {
     /// Track sids of the microphones that automatic subscription leaves out.
     pub idle_microphones: BTreeSet<String>,
     pub removed: VecDeque<String>,
+    pub left: VecDeque<String>,
     pub reservations: Reservations,
     pub agents: Agents,
     pub parts: PartsRecord,
+}
+
+fn remember(sids: &mut VecDeque<String>, sid: &str) {
+    sids.push_back(sid.into());
+    sids.drain(..sids.len().saturating_sub(REMOVED_MAX));
 }
 
 impl RoomData {
@@ -102,8 +108,16 @@ impl RoomData {
     }
 
     pub(crate) fn remember_removal(&mut self, sid: &str) {
-        self.removed.push_back(sid.into());
-        self.removed.drain(..self.removed.len().saturating_sub(REMOVED_MAX));
+        remember(&mut self.removed, sid);
+    }
+
+    pub(crate) fn remember_leave(&mut self, sid: &str) {
+        remember(&mut self.left, sid);
+    }
+
+    /// Whether a session is over, although another host's document may have it.
+    pub(crate) fn has_ended(&self, sid: &str) -> bool {
+        self.removed.iter().chain(&self.left).any(|ended| ended == sid)
     }
 
     pub(crate) fn record(&self) -> RoomRecord {
@@ -119,6 +133,7 @@ impl RoomData {
             omitted_values: self.omitted_values.record(),
             idle_microphones: self.idle_microphones.clone(),
             removed: self.removed.clone(),
+            left: self.left.clone(),
             forwards: self.forwards.clone(),
             reservations: self.reservations.record(),
             logs_calls: true,
@@ -150,6 +165,7 @@ impl RoomData {
             omitted_values: KeptValues::restore(record.omitted_values),
             idle_microphones: record.idle_microphones,
             removed: record.removed,
+            left: record.left,
             forwards: record.forwards,
             parts: record.parts,
             reservations: Reservations::restore(record.reservations, now),

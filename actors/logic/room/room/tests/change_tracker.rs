@@ -154,7 +154,7 @@ proptest! {
         room.state.merge(document.clone(), room.now);
 
         let once = room.state.document();
-        sids.retain(|sid| !room.state.members.contains(sid) && !document.room.removed.contains(sid));
+        sids.retain(|sid| !room.state.members.contains(sid) && !other.state.room.has_ended(sid));
         prop_assert!(sids.is_empty(), "connected sessions stay: {:?}", sids);
 
         let again = room.merge(document);

@@ -49,6 +49,19 @@ fn removal_at_either_host_outlasts_a_failover_and_the_merge() {
     assert_eq!(room.state.members.sids(), [carol]);
 }
 
+#[test]
+fn leaving_at_either_host_outlasts_a_move_and_the_merge() {
+    let mut first = Room::new();
+    let [alice, bob, carol] = ["alice", "bob", "carol"].map(|identity| first.join(identity));
+    let mut room = restored(&first, first.state.document());
+    let mut other = restored(&first, first.state.document());
+    room.state.remove(&alice, lk::DisconnectReason::ClientInitiated, room.now);
+    other.state.remove(&bob, lk::DisconnectReason::ClientInitiated, other.now);
+    let mut room = restored(&room, room.state.document());
+    room.merge(other.state.document());
+    assert_eq!(room.state.members.sids(), [carol]);
+}
+
 /// Without this check, a client that joined again received a 28 seconds old message that only the other host still had.
 #[test]
 fn merge_does_not_repeat_expired_messages() {
