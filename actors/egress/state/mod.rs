@@ -183,6 +183,10 @@ impl EgressState {
         let id = info.egress_id.clone();
         self.evict_oldest();
         let existing = self.recordings.remove(&id);
+        // The room has returned before its earlier instance here has closed. The next recorder starts when that one's has ended.
+        if existing.as_ref().is_some_and(|it| it.has_recorder && it.room.is_some_and(|(earlier, _)| earlier != room)) {
+            self.effects.push_back(EgressEffect::FinishRecorder { id: id.clone(), is_paused: false });
+        }
         let (epoch, has_recorder) = existing.map_or((0, false), |existing| (existing.epoch, existing.has_recorder));
 
         let new = Recording::new(Stage::Capturing, info);

@@ -175,6 +175,16 @@ fn room_that_returns_before_the_recorder_ends_gets_a_new_recorder() {
 }
 
 #[test]
+fn room_that_returns_before_its_earlier_instance_closes_gets_a_new_recorder() {
+    let mut state = EgressState::default();
+    state.record(ROOM, 0, info("a"), false, 0, 100 * S);
+    drive(&mut state, 100 * S);
+    state.record(RoomKey(8), 0, info("a"), false, 0, 105 * S);
+    state.room_closed(ROOM, true, 105 * S);
+    assert_eq!(drive(&mut state, 105 * S), ["finish", "start 105"]);
+}
+
+#[test]
 fn failed_composition_is_retried_after_all_others() {
     let mut state = EgressState::default();
     for (id, at) in [("b", 1), ("a", 2)] {
