@@ -4,13 +4,9 @@ use axum::body::Body;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use starling_storage::ObjectPart;
+use starling_storage::{ObjectPart, disposition};
 use std::future::Future;
 use std::io;
-
-/// Characters to encode in a header's file name: all but `attr-char` (RFC 8187 §3.2.1).
-const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// A file that exists.
 #[derive(Debug)]
@@ -65,7 +61,7 @@ impl Download<'_> {
             (header::CONTENT_LENGTH, (to - from).to_string()),
             (header::ACCEPT_RANGES, "bytes".to_owned()),
             (header::X_CONTENT_TYPE_OPTIONS, "nosniff".to_owned()),
-            (header::CONTENT_DISPOSITION, disposition(self.name, self.is_shown)),
+            (header::CONTENT_DISPOSITION, disposition(if self.is_shown { "inline" } else { "attachment" }, self.name)),
         ];
 
         // Only for chat files: with this policy, browsers cannot play a recording.
@@ -81,15 +77,6 @@ impl Download<'_> {
 
         response
     }
-}
-
-/// `Content-Disposition`, with an ASCII name for clients that do not support `filename*` (RFC 6266 §4.3).
-pub(super) fn disposition(path: &str, is_shown: bool) -> String {
-    let name = path.rsplit('/').next().unwrap_or_default();
-    let is_plain = |letter: char| letter.is_ascii_graphic() && !"\"\\%".contains(letter);
-    let plain: String = name.chars().map(|letter| if is_plain(letter) { letter } else { '_' }).collect();
-    let kind = if is_shown { "inline" } else { "attachment" };
-    format!("{kind}; filename=\"{plain}\"; filename*=UTF-8''{}", utf8_percent_encode(name, ENCODED))
 }
 
 /// A range of bytes that a client requests (RFC 9110 §14.1.2).
@@ -142,11 +129,5 @@ mod tests {
         for text in ["lines=1-2", "bytes=4-2", "bytes=0-1,4-5", "bytes=-", "bytes=+"] {
             assert_eq!(range_of(text), None, "{text}");
         }
-    }
-
-    #[test]
-    fn special_characters_in_a_file_name_are_encoded() {
-        let value = disposition("a/b\"c\r\nd é.mp4", false);
-        assert_eq!(value, "attachment; filename=\"b_c__d__.mp4\"; filename*=UTF-8''b%22c%0D%0Ad%20%C3%A9.mp4");
     }
 }

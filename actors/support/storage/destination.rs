@@ -1,6 +1,7 @@
 //! Uploads to a bucket of an application, in S3, Google Cloud Storage or Azure.
 
 use crate::destination_client::{ANSWER_BYTES_MAX, DestinationClient, UploadError};
+use crate::headers::{ascii_disposition, ascii_metadata};
 use crate::store::Store;
 use bytes::Bytes;
 use object_store::aws::AmazonS3Builder;
@@ -212,9 +213,9 @@ fn options(bucket: &Bucket, content_type: &'static str) -> PutMultipartOptions {
 
     if let Service::S3(s3) = bucket.service() {
         let disposition = if s3.content_disposition.is_empty() { "inline" } else { &s3.content_disposition };
-        options.attributes.insert(Attribute::ContentDisposition, disposition.to_owned().into());
+        options.attributes.insert(Attribute::ContentDisposition, ascii_disposition(disposition).into());
         for (key, value) in BTreeMap::from_iter(&s3.metadata) {
-            options.attributes.insert(Attribute::Metadata(key.clone().into()), value.clone().into());
+            options.attributes.insert(Attribute::Metadata(key.clone().into()), ascii_metadata(value).into());
         }
         url::form_urlencoded::parse(s3.tagging.as_bytes()).for_each(|(key, value)| options.tags.push(&key, &value));
     }

@@ -4,6 +4,7 @@
 //! - `s3_client`: the client of a bucket, also on a machine without root certificates
 //! - `conditional`, `upload`: writes that depend on what is stored, and writes in parts
 //! - `destination`: uploads to the buckets of applications, through the guarded HTTP client of `destination_client`
+//! - `headers`: users' text in the headers of files
 //! - `database`, `directory`: the file with this node's tables
 //! - `ownership`: decides whose data these are; `owned_bucket` applies that to every operation of a bucket
 //! - `probe`: tests whether a shared store creates objects atomically
@@ -15,6 +16,7 @@ mod destination;
 mod destination_client;
 mod directory;
 mod failures;
+mod headers;
 mod owned_bucket;
 mod ownership;
 mod preparation;
@@ -28,6 +30,7 @@ pub use destination::{Content, Destination};
 pub use destination_client::{GuardedClient, UploadError, check_host, check_url};
 pub use directory::Directory;
 pub use failures::{failure, log_failure};
+pub use headers::disposition;
 pub use object_store::Error as ObjectError;
 pub use owned_bucket::BucketError;
 pub use ownership::{Claimant, ForeignData, KEY_MARK};

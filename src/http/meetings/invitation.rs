@@ -7,7 +7,6 @@ use super::refusal::MeetingRefusal;
 use crate::config::MeetingAccess;
 use crate::http::access::{public_url, query};
 use crate::http::clock;
-use crate::http::download::disposition;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use axum::extract::{Path, State};
@@ -16,6 +15,7 @@ use axum::response::{IntoResponse, Response};
 use starling_access::Role;
 use starling_access::link::{Issuer, MeetingLink, VALIDITY_MAX_S, VALIDITY_OF_SERIES};
 use starling_protocol::RoomName;
+use starling_storage::disposition;
 use starling_stored_meetings::{StoredMeeting, calendar_file};
 use std::sync::Arc;
 
@@ -74,7 +74,7 @@ pub(super) async fn calendar(
 
     let headers = [
         (header::CONTENT_TYPE, "text/calendar; charset=utf-8".to_owned()),
-        (header::CONTENT_DISPOSITION, disposition(&name, false)),
+        (header::CONTENT_DISPOSITION, disposition("attachment", &name)),
         (header::CACHE_CONTROL, "no-store".to_owned()),
     ];
     Ok((headers, file).into_response())

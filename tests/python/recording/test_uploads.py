@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import json
 import re
+from email.header import decode_header, make_header
 import urllib.request
 
 import pytest
@@ -83,7 +84,8 @@ def actor_states(node) -> str:
 async def test_a_recording_and_its_manifest_reach_the_bucket_and_no_secret_is_shown(room_name, tmp_path):
     with s3_server() as store, receiver() as hooks, Node((*hooks.flags, "--set", "logging.level=debug")) as node:
         secrets = {"access_key": "HIDDEN1", "secret": "HIDDEN2", "session_token": "HIDDEN3"}
-        request = sound(room_name, s3=target(store, metadata={"team": "a"}, tagging="keep=30%20days", **secrets))
+        headers = {"metadata": {"team": "a", "title": "Übung"}, "content_disposition": 'attachment; filename="Réunion 1.ogg"'}
+        request = sound(room_name, s3=target(store, tagging="keep=30%20days", **headers, **secrets))
         async with speaking(node, room_name) as egress:
             begun = await egress.start_room_composite_egress(request)
             await asyncio.sleep(2)
@@ -96,7 +98,9 @@ async def test_a_recording_and_its_manifest_reach_the_bucket_and_no_secret_is_sh
         assert (info.status, info.file.filename, info.file.location) == (COMPLETE, name, f"{folder}/{room_name}.ogg"), info
         assert info.manifest_location == f"{folder}/{info.egress_id}.json"
         head = store.client.head_object(Bucket=store.bucket, Key=name)
-        assert (head["ContentType"], head["ContentLength"], head["Metadata"]) == ("audio/ogg", info.file.size, {"team": "a"})
+        assert (head["ContentType"], head["ContentLength"]) == ("audio/ogg", info.file.size)
+        assert {key: str(make_header(decode_header(value))) for key, value in head["Metadata"].items()} == headers["metadata"]
+        assert head["ContentDisposition"] == "attachment; filename=\"R_union_1.ogg\"; filename*=UTF-8''R%C3%A9union%201.ogg"
         assert store.client.get_object_tagging(Bucket=store.bucket, Key=name)["TagSet"] == [{"Key": "keep", "Value": "30 days"}]
         assert codecs(store.read(name), tmp_path) == {"opus"}
         ids = {field: getattr(info, field) for field in ("egress_id", "room_id", "room_name", "started_at", "ended_at")}
