@@ -131,6 +131,7 @@ async def test_caller_joins_a_meeting_of_bigbluebuttons_api():
         number, pin = fields(moodle.call("create", meetingID="class", name="Class"), "dialNumber", "voiceBridge")
         assert number == "+49 30 123456"
         assert moodle.refusal("create", meetingID="other", voiceBridge=pin) == "nonUniqueVoiceBridge"
+        assert len(moodle.call("create", meetingID="canvas", voiceBridge=f"{42:020}").findtext("voiceBridge")) == 10
         phone = network.phone()
         dial_in(network, phone, pin)
         await until("the caller is listed", lambda: moodle.call("getMeetingInfo", meetingID="class").findtext(".//fullName") == "••• 5678")

@@ -8,6 +8,8 @@ use super::service::BigBlueButton;
 use starling_protocol::RoomName;
 use starling_runtime::calls::Unavailable;
 
+const PIN_DIGITS_MAX: usize = 16;
+
 impl BigBlueButton {
     /// Gives a new meeting its number and PIN, and puts them into its welcome messages.
     pub(super) fn add_dial_in(&self, meeting: &mut Meeting, request: &Request) -> Result<(), Failure> {
@@ -16,12 +18,13 @@ impl BigBlueButton {
             return Ok(());
         };
 
-        if settings.voice_bridge == "0" {
+        // Canvas always sends its id of the conference in 20 digits, which is too long to type and easy to guess.
+        if settings.voice_bridge == "0" || settings.voice_bridge.len() > PIN_DIGITS_MAX {
             // Some libraries read it as a 32-bit number.
             settings.voice_bridge = rand::random_range(1_000_000_000..i32::MAX).to_string();
         }
 
-        if !(4..=16).contains(&settings.voice_bridge.len())
+        if !(4..=PIN_DIGITS_MAX).contains(&settings.voice_bridge.len())
             || !settings.voice_bridge.bytes().all(|it| it.is_ascii_digit())
         {
             return Err(Failure::invalid("voiceBridge must have 4 to 16 digits"));
