@@ -22,7 +22,6 @@ const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
 const JSON: &str = "application/json";
 /// Validity of the token of one request, seconds.
 const TOKEN_SECONDS: i64 = 60;
-const KEY_HINT: &str = " (check the API key and its secret, or the admin token)";
 
 /// Error of a request to the admin API.
 #[derive(Debug, thiserror::Error)]
@@ -39,7 +38,7 @@ pub(crate) enum AdminError {
     Tls { url: String, source: RootsError },
     #[error("HTTP request to {url} failed")]
     Http { url: String, source: reqwest::Error },
-    #[error("{url} answered {status}: {text}{}", if *status == 401 { KEY_HINT } else { "" })]
+    #[error("{url} answered {status}: {text}{}", hint(*status, text))]
     Status { url: String, status: u16, text: String },
     #[error("the answer of {url} is not that of Starling's admin API")]
     Json { url: String, source: serde_json::Error },
@@ -49,6 +48,15 @@ pub(crate) enum AdminError {
     Sign(#[from] starling_protocol::token::SignError),
     #[error(transparent)]
     Io(#[from] std::io::Error),
+}
+
+/// What the user can do about a refusal. The admin API's own 404 names what is missing.
+fn hint(status: u16, text: &str) -> &'static str {
+    match status {
+        401 => " (check the API key and its secret, or the admin token)",
+        404 if text.is_empty() => "no admin API is there (--url is the address of a node, without /admin)",
+        _ => "",
+    }
 }
 
 /// Client of the admin API of one node.

@@ -79,6 +79,9 @@ pub(crate) fn events(arguments: &Events, now_s: fn() -> i64) -> Result<(), AnyEr
                 println!("{}", if arguments.flags.json { event.json.to_string() } else { event_line(event) });
             }
             if !arguments.follow {
+                if events.items.is_empty() {
+                    eprintln!("No recorded event matches.");
+                }
                 return Ok(());
             }
             tokio::time::sleep(FOLLOW_INTERVAL).await;

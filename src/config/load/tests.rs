@@ -297,6 +297,12 @@ fn turn_server_has_its_secret_in_a_file() {
 }
 
 #[test]
+fn the_protocol_of_a_turn_server_has_any_case() {
+    let servers = config(&yaml("rtc: {turn_servers: [{host: t, secret: s, protocol: TLS}]}")).rtc.turn_servers;
+    assert_eq!(servers[0].protocol, crate::config::TurnProtocol::Tls);
+}
+
+#[test]
 fn presets_have_the_fields_and_types_of_room_configuration() {
     let file = "room:
   room_configurations:
