@@ -299,7 +299,21 @@ impl History {
             .filter(|fault| fault.class == FaultClass::NodeFailure)
             .flat_map(|fault| &fault.nodes)
             .collect();
-        victims.len() > 1 || harmful.iter().any(|fault| fault.class == FaultClass::Network)
+        victims.len() > 1
+            || harmful.iter().any(|fault| fault.class == FaultClass::Network)
+            || self.loses_all_nodes(from_ms, to_ms)
+    }
+
+    /// True if, in a period, one of two nodes failed while the other restarted. No node has the rooms then.
+    #[must_use]
+    pub fn loses_all_nodes(&self, from_ms: u64, to_ms: u64) -> bool {
+        let restarts = self.faults.iter().filter(|fault| fault.kind == "leave");
+        let meets_restart = |failure: &InjectedFault| {
+            let is_during = |restart: &InjectedFault| (restart.from_ms..=restart.to_ms).contains(&failure.from_ms);
+            restarts.clone().any(|restart| restart.nodes != failure.nodes && is_during(restart))
+        };
+        let mut failures = self.faults_at(from_ms, to_ms).filter(|fault| fault.class == FaultClass::NodeFailure);
+        self.nodes.len() == 2 && failures.any(meets_restart)
     }
 
     /// Time in a period in which the bots' own thread did not run.

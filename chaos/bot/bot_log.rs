@@ -94,6 +94,11 @@ pub enum BotEvent {
         /// Track sid.
         track: String,
     },
+    /// A remote procedure call arrived.
+    Called {
+        /// Name of the method.
+        method: String,
+    },
     /// The bot left its room.
     Left,
 }
@@ -200,6 +205,8 @@ pub struct BotLog {
     /// Sent RTP packets.
     #[serde(rename = "sent")]
     pub sent_packets: u64,
+    /// When a node last answered an ICE check at the address in use.
+    pub consent_ms: Option<u64>,
     /// The bot is in its room now.
     #[serde(rename = "is_in")]
     pub is_joined: bool,

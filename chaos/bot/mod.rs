@@ -6,6 +6,7 @@
 
 mod bot_log;
 mod bot_pool;
+mod calls;
 mod context;
 mod load_balancer;
 mod media;

@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "it reads the clock for the session, which has none")]
 
 use super::bot_log::{BotEvent, BotLog};
+use super::calls::Calls;
 use super::context::BotContext;
 use super::media;
 use super::options::BotOptions;
@@ -62,6 +63,7 @@ struct Bot {
     options: BotOptions,
     session: Session,
     roster: Roster,
+    calls: Calls,
     signal: Signal,
     /// Node that the WebSocket leads to.
     node: String,
@@ -112,6 +114,7 @@ impl Bot {
         Self {
             session: Session::new(options.client(context.subscribes), Arc::clone(&context.identity), now),
             roster: Roster::default(),
+            calls: Calls::default(),
             signal: Signal::Closed,
             node: String::new(),
             outbox: Outbox::default(),
@@ -188,6 +191,11 @@ impl Bot {
                     BotEvent::Reconnected { why }
                 }
                 Event::Dtmf(_) => continue,
+                Event::Call(request) => {
+                    let method = request.method.clone();
+                    self.calls.accept(&mut self.session.client, request, now);
+                    BotEvent::Called { method }
+                }
                 Event::Connected => BotEvent::Connected,
                 Event::AddressChanged(to) => BotEvent::AddressChanged { to: to.to_string() },
                 Event::Negotiated => {
@@ -229,6 +237,8 @@ impl Bot {
         let mut log = self.log.lock();
         let client = &mut self.session.client;
         client.handle_timeout(now);
+        self.calls.answer_due(client, now);
+        log.consent_ms = client.transport().last_consent().map(|at| self.context.clock.ms(at));
 
         for index in 0..client.local_tracks().len() {
             let kind = client.local_tracks()[index].kind;

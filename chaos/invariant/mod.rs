@@ -4,6 +4,7 @@
 mod admission;
 mod api_answers;
 mod chat;
+mod consent;
 mod fault_isolation;
 mod hiccups;
 mod identity;
@@ -48,6 +49,11 @@ pub const INVARIANTS: &[Invariant] = &[
         name: "ghosts",
         promise: "nodes list exactly the participants that are there, and these receive each other",
         judge: participant_list::judge,
+    },
+    Invariant {
+        name: "consent",
+        promise: "nodes keep answering the ICE checks of their clients",
+        judge: consent::judge,
     },
     Invariant {
         name: "chat",
@@ -233,6 +239,7 @@ mod tests {
         log.events = vec![(500, joined), (600, BotEvent::Connected)];
         log.received_chat = others.map(|(other, _)| (other.clone(), received.clone())).collect();
         log.sent_chat = sent;
+        log.consent_ms = Some(38_000);
         log.is_joined = true;
 
         log

@@ -5,6 +5,8 @@ use crate::history::History;
 /// Time until a drain has reached all nodes by gossip, milliseconds. It also covers the difference between the clocks
 /// of the nodes and of the run.
 const PROPAGATION_MS: u64 = 1_000;
+/// Time by which the end of a drain can precede the answer to the request for it, milliseconds.
+const ANSWER_MS: u64 = 50;
 
 pub(super) fn judge(history: &History) -> Vec<String> {
     let placed = history.node_events.iter().filter(|event| {
@@ -17,7 +19,8 @@ pub(super) fn judge(history: &History) -> Vec<String> {
         let drains = history.faults.iter().find(|fault| {
             fault.kind == "drain"
                 && fault.nodes.contains(&event.to)
-                && (fault.from_ms + history.with_slack(PROPAGATION_MS)..fault.to_ms).contains(&at_ms)
+                && (fault.from_ms + history.with_slack(PROPAGATION_MS)..fault.to_ms.saturating_sub(ANSWER_MS))
+                    .contains(&at_ms)
                 && !history.exceeds_single_failure(fault.from_ms, fault.to_ms)
         });
 

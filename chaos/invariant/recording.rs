@@ -17,8 +17,9 @@ pub(super) fn judge(history: &History) -> Vec<String> {
         for (from_ms, to_ms) in periods {
             let missing_ms = from_ms.saturating_sub(at_ms);
             let faults: Vec<&InjectedFault> = history.faults_at(at_ms, from_ms).collect();
-            let allowed_ms = FOLLOW_MS + faults.iter().map(|fault| cost_ms(fault)).sum::<u64>();
-            if missing_ms > history.with_slack(allowed_ms) {
+            let allowed_ms =
+                FOLLOW_MS + faults.iter().map(|fault| cost_ms(fault)).sum::<u64>() + hostless_ms(history, &faults);
+            if missing_ms > history.with_slack(allowed_ms) && !history.loses_all_nodes(at_ms, from_ms) {
                 let during = faults.iter().map(|fault| fault.kind.as_str()).collect::<Vec<_>>().join(" ");
                 broken.push(format!(
                     "{}: {missing_ms} ms are missing from {at_ms} ms on, with the faults [{during}]",
@@ -31,6 +32,19 @@ pub(super) fn judge(history: &History) -> Vec<String> {
     }
 
     broken
+}
+
+/// Time in which every node has failed or is out of service.
+fn hostless_ms(history: &History, faults: &[&InjectedFault]) -> u64 {
+    let disables = |fault: &&&InjectedFault| fault.class == FaultClass::NodeFailure || fault.kind == "drain";
+    let mut from_ms = 0;
+    let mut to_ms = u64::MAX;
+    for node in &history.nodes {
+        let Some(fault) = faults.iter().filter(disables).find(|fault| fault.nodes.contains(node)) else { return 0 };
+        from_ms = from_ms.max(fault.from_ms);
+        to_ms = to_ms.min(fault.to_ms);
+    }
+    to_ms.saturating_sub(from_ms)
 }
 
 /// Part of a recording that a fault may take.

@@ -33,11 +33,11 @@ pub(super) fn judge(history: &History) -> Vec<String> {
 }
 
 /// No node can reach a client without a checkpoint whose WebSocket ended at a silent node, or whose load balancer sends it there. It
-/// waits for its own timeout.
+/// waits for its own timeout, or until the restarted machine resets the connection.
 fn is_stranded(log: &BotLog, fault: &InjectedFault) -> bool {
     let has_timed_out = log.events.iter().any(|(at_ms, event)| {
         (fault.from_ms..fault.from_ms + PAUSE_MS).contains(at_ms)
-            && matches!(event, BotEvent::SignalLost { why } if why == "no response to pings")
+            && matches!(event, BotEvent::SignalLost { why } if why == "no response to pings" || *at_ms >= fault.to_ms)
     });
     let was_misled = log
         .dials

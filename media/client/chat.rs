@@ -25,6 +25,7 @@ pub struct ChatMessage {
 pub(super) enum Received {
     Chat(ChatMessage),
     Dtmf(proto::SipDtmf),
+    Call(proto::RpcRequest),
 }
 
 /// Chat state of one session.
@@ -94,7 +95,7 @@ impl Chat {
         self.last_received.iter().map(state).collect()
     }
 
-    /// Decodes a message; `None` for duplicates, which SDKs hide too, and for other packets than those of users and keypads.
+    /// Decodes a message; `None` for duplicates, which SDKs hide too, and for other packets than those of users, keypads and callers.
     pub(super) fn receive(&mut self, message: &[u8]) -> Option<Received> {
         let packet = proto::DataPacket::decode(message).ok()?;
         let mut skipped = 0;
@@ -111,6 +112,7 @@ impl Chat {
                 skipped,
             })),
             Value::SipDtmf(key) => Some(Received::Dtmf(key)),
+            Value::RpcRequest(request) => Some(Received::Call(request)),
             _ => None,
         }
     }

@@ -304,6 +304,7 @@ impl Client {
                 ClientEvent::Data(message) => self.events.extend(self.chat.receive(&message).map(|it| match it {
                     Received::Chat(message) => Event::Chat(message),
                     Received::Dtmf(key) => Event::Dtmf(key),
+                    Received::Call(request) => Event::Call(request),
                 })),
                 ClientEvent::Connected => self.events.push_back(Event::Connected),
                 ClientEvent::DataOpen => self.resend_unacked(now),
@@ -333,10 +334,9 @@ impl Client {
         }
     }
 
-    /// Sends a key of a telephone keypad to all participants.
-    pub fn send_dtmf(&mut self, key: proto::SipDtmf, now: Instant) {
-        if let Some(message) = self.chat.create_packet(&self.options.identity, proto::data_packet::Value::SipDtmf(key))
-        {
+    /// Sends another kind of packet in the same way, such as a key of a telephone keypad.
+    pub fn send_packet(&mut self, value: proto::data_packet::Value, now: Instant) {
+        if let Some(message) = self.chat.create_packet(&self.options.identity, value) {
             self.transport.send(message, now);
         }
     }

@@ -40,4 +40,6 @@ pub enum Event {
     Chat(ChatMessage),
     /// A participant pressed a key of a telephone keypad.
     Dtmf(starling_protocol::livekit::SipDtmf),
+    /// A remote procedure call has arrived.
+    Call(starling_protocol::livekit::RpcRequest),
 }

@@ -203,7 +203,7 @@ impl Person {
                     }
                 }
                 Event::SignalLost(why) => counts.add_reason(format!("interrupted: {why}"), 1),
-                Event::Disconnected(_) | Event::Dtmf(_) => {}
+                Event::Disconnected(_) | Event::Dtmf(_) | Event::Call(_) => {}
             }
         }
     }

@@ -54,6 +54,8 @@ pub(super) struct Ice {
     /// The server's highest nomination and its address; `None` while this agent is controlling.
     nominated: Option<(u32, SocketAddr)>,
     last_received: Option<Instant>,
+    /// Time of the last response to a check of the selected address.
+    pub(super) last_consent: Option<Instant>,
     pub(super) out: VecDeque<(SocketAddr, Vec<u8>)>,
 }
 
@@ -69,6 +71,7 @@ impl Ice {
             selected: None,
             nominated: None,
             last_received: None,
+            last_consent: None,
             out: VecDeque::new(),
         }
     }
@@ -213,6 +216,9 @@ impl Ice {
         candidate.has_answered = true;
         let priority = candidate.priority;
         self.touch(from, now);
+        if self.selected() == Some(from) {
+            self.last_consent = Some(now);
+        }
 
         let is_silent = self.silence(now).is_none_or(|silence| silence > RECEIVING_TIMEOUT);
         let is_better = self.selected.is_none_or(|(selected, best)| match self.nominated {

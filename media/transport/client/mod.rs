@@ -162,6 +162,12 @@ impl ClientTransport {
         self.ice.silence(now)
     }
 
+    /// When the server last answered an ICE check at the address in use.
+    #[must_use]
+    pub fn last_consent(&self) -> Option<Instant> {
+        self.ice.last_consent
+    }
+
     /// Handles a datagram; its first byte identifies the protocol (RFC 7983). Media are decrypted in place.
     pub fn handle<'a>(&mut self, from: SocketAddr, datagram: &'a mut [u8], now: Instant) -> Option<MediaPacket<'a>> {
         match datagram {

@@ -182,7 +182,8 @@ impl Seat {
     }
 
     pub(super) fn send_key(&mut self, key: char, now: Instant) {
-        self.session.client.send_dtmf(lk::SipDtmf { code: KEYS.find(key).unwrap_or(0) as u32, digit: key.into() }, now);
+        let key = lk::SipDtmf { code: KEYS.find(key).unwrap_or(0) as u32, digit: key.into() };
+        self.session.client.send_packet(lk::data_packet::Value::SipDtmf(key), now);
     }
 
     pub(super) fn leave(&mut self, reason: lk::DisconnectReason) {

@@ -26,3 +26,11 @@ fn generated_histories_keep_the_invariants() {
         run(&["--seed", seed]);
     }
 }
+
+#[test]
+fn histories_with_late_returns_keep_the_invariants() {
+    // A paused host with people who have left since, a dial from before a cut, and a room that returns to a host that still closes it.
+    for seed in ["809", "1428", "1608"] {
+        run(&["--seed", seed]);
+    }
+}

@@ -2,6 +2,7 @@
 //! chooses another order of threads and packets.
 #![cfg(test)]
 
+mod calls;
 mod command;
 mod membership;
 mod phone;
