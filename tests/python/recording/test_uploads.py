@@ -4,8 +4,8 @@ import asyncio
 import contextlib
 import json
 import re
-from email.header import decode_header, make_header
 import urllib.request
+from email.header import decode_header, make_header
 
 import pytest
 from admin.test_admin import run
