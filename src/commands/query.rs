@@ -12,6 +12,7 @@ use serde_json::json;
 use starling::config::AdminRole;
 use starling::http::admin_api::{ActorsBody, EventBody, RoomBody, RoomsBody, StateBody};
 use std::collections::BTreeSet;
+use std::io::Write as _;
 use std::slice;
 use std::time::Duration;
 
@@ -80,7 +81,7 @@ pub(crate) fn events(arguments: &Events, now_s: fn() -> i64) -> Result<(), AnyEr
             }
             if !arguments.follow {
                 if events.items.is_empty() {
-                    eprintln!("No recorded event matches.");
+                    drop(writeln!(std::io::stderr(), "No recorded event matches."));
                 }
                 return Ok(());
             }
