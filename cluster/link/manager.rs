@@ -153,7 +153,7 @@ impl LinkManager {
         match outcome {
             Outcome::Probed { member, refused } => self.table.probed(&member, refused, now),
             Outcome::Dialled { member, result } => {
-                // The outcome may be that of the dial before.
+                // An earlier dial may have sent this outcome before it was aborted, so the later one has to end.
                 self.abort_dial(&member);
                 let result = result.map(|(connection, protocol)| {
                     let link = connection.link;

@@ -50,7 +50,7 @@ pub(crate) enum AdminError {
     Io(#[from] std::io::Error),
 }
 
-/// What the user can do about a refusal. The admin API's own 404 names what is missing.
+/// Advice for the user after a refusal. A 404 without text comes from a path outside the admin API.
 fn hint(status: u16, text: &str) -> &'static str {
     match status {
         401 => " (check the API key and its secret, or the admin token)",

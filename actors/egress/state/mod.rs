@@ -183,7 +183,7 @@ impl EgressState {
         let id = info.egress_id.clone();
         self.evict_oldest();
         let existing = self.recordings.remove(&id);
-        // The room has returned before its earlier instance here has closed. The next recorder starts when that one's has ended.
+        // The room has returned before its earlier instance here has closed. The next recorder starts when the earlier one has ended.
         if existing.as_ref().is_some_and(|it| it.has_recorder && it.room.is_some_and(|(earlier, _)| earlier != room)) {
             self.effects.push_back(EgressEffect::FinishRecorder { id: id.clone(), is_paused: false });
         }

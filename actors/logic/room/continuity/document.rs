@@ -105,7 +105,7 @@ pub struct RoomRecord {
     /// Sids of the sessions that were last removed from the room, oldest first. Another host's document may still have them.
     #[serde(skip_serializing_if = "VecDeque::is_empty")]
     pub removed: VecDeque<String>,
-    /// The same for the sessions that came from an earlier host, and whose clients have left.
+    /// Sids of the sessions that came from an earlier host and whose clients have left, oldest first.
     #[serde(skip_serializing_if = "VecDeque::is_empty")]
     pub left: VecDeque<String>,
     /// The other parts of a large room.
